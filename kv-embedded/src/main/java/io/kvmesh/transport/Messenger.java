@@ -66,4 +66,14 @@ public interface Messenger {
     default boolean isBusy(NodeId peer) {
         return false;
     }
+
+    /** Runs something that does not wait, and sends what it has for each peer in one frame when it is done. */
+    default void bundle(Runnable sending) {
+        sending.run();
+    }
+
+    /** How much may be under way. */
+    default MessengerLimits limits() {
+        return MessengerLimits.DEFAULT;
+    }
 }

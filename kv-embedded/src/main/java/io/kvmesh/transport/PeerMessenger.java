@@ -14,6 +14,10 @@ import io.kvmesh.transport.HelloFrames.Greeting;
 import io.kvmesh.transport.HelloFrames.Rejection;
 import io.kvmesh.transport.ReplyHandler.Failure;
 import java.io.IOException;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
@@ -44,6 +48,9 @@ public final class PeerMessenger implements Messenger, PeerSessions, AutoCloseab
     /** Of how many peers without a session answers are expected, through others. */
     private static final int UNMET_MAX = 10_000;
 
+    /** A larger bundle would save nothing, and keep the receiver from beginning. */
+    private static final int BUNDLE_BYTES_MAX = 1 << 20;
+
     private final Hello self;
     private final Transport transport;
     private final Clock clock;
@@ -58,6 +65,9 @@ public final class PeerMessenger implements Messenger, PeerSessions, AutoCloseab
     private final ConcurrentHashMap<NodeId, PeerSession> sessions = new ConcurrentHashMap<>();
     /** The budgets of peers from which answers come through others, since there is no session. */
     private final ConcurrentHashMap<NodeId, PeerBudget> unmet = new ConcurrentHashMap<>();
+
+    /** What a thread has gathered for each peer while it {@linkplain #bundle bundles}. */
+    private final ThreadLocal<@Nullable Map<PeerId, List<ByteWriter>>> gathered;
 
     private final PendingTable pending = new PendingTable();
     private final AtomicLong lastCorrelation = new AtomicLong();
@@ -80,6 +90,7 @@ public final class PeerMessenger implements Messenger, PeerSessions, AutoCloseab
         this.scheduler = scheduler;
         this.limits = limits;
         this.listener = listener;
+        gathered = new ThreadLocal<>();
         malformedLog = new LogThrottle(clock);
         failureLog = new LogThrottle(clock);
         ticks = new OperationTicks(pending, clock, scheduler, e -> logFailure("an operation at its tick", e));
@@ -330,7 +341,53 @@ public final class PeerMessenger implements Messenger, PeerSessions, AutoCloseab
                 frame.length(),
                 limits.frameBytesMax());
         metrics.sent.increment();
-        transport.send(to, frame.array(), 0, frame.length());
+        Map<PeerId, List<ByteWriter>> frames = gathered.get();
+        if (frames == null) {
+            transport.send(to, frame.array(), 0, frame.length());
+        } else {
+            frames.computeIfAbsent(to, absent -> new ArrayList<>()).add(frame);
+        }
+    }
+
+    @Override
+    public MessengerLimits limits() {
+        return limits;
+    }
+
+    @Override
+    public void bundle(Runnable sending) {
+        if (gathered.get() != null) {
+            sending.run();
+            return;
+        }
+        Map<PeerId, List<ByteWriter>> frames = new LinkedHashMap<>();
+        try {
+            gathered.set(frames);
+            sending.run();
+        } finally {
+            gathered.remove();
+            frames.forEach(this::sendBundled);
+        }
+    }
+
+    private void sendBundled(PeerId to, List<ByteWriter> frames) {
+        int begin = 0;
+        while (begin < frames.size()) {
+            ByteWriter sent = frames.get(begin);
+            int bytes = Integer.BYTES + sent.length();
+            int end = begin + 1;
+            while (end < frames.size() && bytes + frames.get(end).length() < BUNDLE_BYTES_MAX) {
+                bytes += Integer.BYTES + frames.get(end++).length();
+            }
+            if (end - begin > 1) {
+                sent = FrameHeader.start(Verb.BUNDLE, FrameHeader.KIND_ONE_WAY, 0, FrameHeader.NO_DEADLINE, bytes);
+                for (ByteWriter frame : frames.subList(begin, end)) {
+                    sent.putInt(frame.length()).putBytes(frame.array(), 0, frame.length());
+                }
+            }
+            transport.send(to, sent.array(), 0, sent.length());
+            begin = end;
+        }
     }
 
     private void failRequests(PeerSession session) {
@@ -383,6 +440,7 @@ public final class PeerMessenger implements Messenger, PeerSessions, AutoCloseab
         int kind = FrameHeader.kind(buffer, offset);
         long correlation = FrameHeader.correlation(buffer, offset);
         switch (verb) {
+            case BUNDLE -> bundle(() -> onBundle(from, payload));
             case HELLO, HELLO_ACK, HELLO_REJECT -> onHelloFrame(from, verb, kind, correlation, payload);
             default -> {
                 PeerSession session = sessions.get(from.node());
@@ -392,6 +450,17 @@ public final class PeerMessenger implements Messenger, PeerSessions, AutoCloseab
                     onSessionFrame(session, verb, kind, correlation, FrameHeader.leftMicros(buffer, offset), payload);
                 }
             }
+        }
+    }
+
+    /** Each frame is taken as if it had come alone. The answers that are ready at once go back in one frame, too. */
+    private void onBundle(PeerId from, ByteReader payload) {
+        while (payload.remaining() > 0) {
+            byte[] frame = payload.readSizedBytes();
+            if (frame.length >= FrameHeader.BYTES && FrameHeader.verbCode(frame, 0) == Verb.BUNDLE.code()) {
+                throw new MalformedBytesException("a bundle within a bundle");
+            }
+            onFrame(from, frame, 0, frame.length);
         }
     }
 

@@ -33,7 +33,9 @@ public enum Verb {
     /** The raw echo that benchmarks compare with. */
     ECHO(60),
     /** Asks for the first keys of a range in the order of the user. */
-    SCAN_RANGE(61);
+    SCAN_RANGE(61),
+    /** Several frames in one. */
+    BUNDLE(62);
 
     private static final Verb[] BY_CODE = byCode();
 
