@@ -27,6 +27,7 @@ import io.kvmesh.repair.RepairSeams;
 import io.kvmesh.replica.MapLists;
 import io.kvmesh.replica.Replica;
 import io.kvmesh.replica.RingFence;
+import io.kvmesh.replica.Settler;
 import io.kvmesh.ring.Partitioner;
 import io.kvmesh.ring.Replication;
 import io.kvmesh.ring.RingState;
@@ -114,7 +115,8 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
             StorageEngine engine,
             Partitioner partitioner,
             Replica replica,
-            Jobs jobs) {
+            Jobs jobs,
+            Settler settler) {
         this.config = config;
         this.environment = environment;
         this.fence = replica.fence();
@@ -143,7 +145,7 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
                 random.split(),
                 this);
         repairSeams = new RepairSeams(
-                engine, replica, messenger, this::view, environment.clock(), environment.scheduler(), jobs);
+                engine, replica, messenger, this::view, environment.clock(), environment.scheduler(), jobs, settler);
         bootstrap = new Bootstrap(repairSeams, config.streamBytesPerSecond(), this::useStore, membership::streamed);
         repairHistory = new RepairHistory(config.partitions(), config.gcGrace().toNanos() / 1_000, this::useStore);
         rebuild =
@@ -160,8 +162,9 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
             StorageEngine engine,
             Partitioner partitioner,
             Replica replica,
-            Jobs jobs) {
-        return new Mesh(config, environment, engine, partitioner, replica, jobs);
+            Jobs jobs,
+            Settler settler) {
+        return new Mesh(config, environment, engine, partitioner, replica, jobs, settler);
     }
 
     Messenger messenger() {

@@ -21,7 +21,10 @@ import io.kvmesh.metadata.NodeStore;
 import io.kvmesh.metadata.NodeStoreCopy;
 import io.kvmesh.metadata.NodeStoreException;
 import io.kvmesh.metadata.sqlite.SqliteNodeStore;
+import io.kvmesh.model.Cell;
 import io.kvmesh.model.HybridClock;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.repair.AntiEntropy;
 import io.kvmesh.repair.DamageRepair;
 import io.kvmesh.repair.ForgettableDeletions;
@@ -46,6 +49,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -92,7 +96,7 @@ public final class Node implements AutoCloseable {
         Supplier<ClusterView> view;
         RingNews news;
         if (config.bindHost().isPresent()) {
-            Mesh created = Mesh.create(config, environment, engine, partitioner, replica, jobs);
+            Mesh created = Mesh.create(config, environment, engine, partitioner, replica, jobs, this::settle);
             new ReplicaService(engine, stamps, environment.scheduler(), replica).register(created.messenger());
             mesh = created;
             messenger = created.messenger();
@@ -148,6 +152,11 @@ public final class Node implements AutoCloseable {
                 antiEntropy,
                 clocks,
                 closed::get);
+    }
+
+    /** The mesh is made before the coordinator, and calls this only once it is started. */
+    private void settle(MapDescriptor map, Key key, Cell candidate, Consumer<Boolean> listener) {
+        coordinator.settle(map, key, candidate, listener);
     }
 
     private static HintedHandoff handoff(

@@ -26,14 +26,19 @@ final class CellTransfer {
         this.moved = moved;
     }
 
-    /** Takes over the cells of some keys from a member; {@code keys} is used up. */
-    void fetch(NodeId from, List<Key> keys) {
+    /**
+     * Takes over the cells of some keys from a member; {@code keys} is used up.
+     *
+     * @param isInDoubt see {@link RepairSeams#settle}
+     */
+    void fetch(NodeId from, List<Key> keys, Predicate<KeyedCell> isInDoubt) {
         while (!keys.isEmpty()) {
             List<Key> asked = new ArrayList<>(keys.subList(0, countUpTo(keys, MerkleMessages.PAGE_BYTES_MAX)));
             int askedCount = asked.size();
             List<KeyedCell> cells = Question.compare(
                     seams, from, MerkleMessages.cells(map, asked), reply -> MerkleMessages.readFound(reply, asked));
             keys.subList(0, askedCount - asked.size()).clear();
+            seams.settle(map, cells.stream().filter(isInDoubt).toList());
             LocalWrites.write(seams, map, cells);
             moved.fetched += cells.size();
             seams.pay(cells.stream().mapToLong(CellTransfer::bytesOf).sum());
@@ -54,7 +59,7 @@ final class CellTransfer {
      * @param keys what may have to go there; it is used up
      * @param isWanted decides when the present cell was read
      */
-    void push(NodeId to, List<Key> keys, Predicate<KeyedCell> isWanted) {
+    void push(NodeId to, List<Key> keys, Predicate<KeyedCell> isWanted, Predicate<KeyedCell> isInDoubt) {
         while (!keys.isEmpty()) {
             List<KeyedCell> batch = new ArrayList<>();
             long bytes = 0;
@@ -70,6 +75,7 @@ final class CellTransfer {
             }
             keys.subList(0, taken).clear();
             if (!batch.isEmpty()) {
+                seams.settle(map, batch.stream().filter(isInDoubt).toList());
                 Question.demand(seams, to, MerkleMessages.push(map, batch));
                 moved.pushed += batch.size();
                 seams.pay(bytes);

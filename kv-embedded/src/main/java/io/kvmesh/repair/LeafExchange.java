@@ -2,10 +2,12 @@ package io.kvmesh.repair;
 
 import io.kvmesh.api.StoreException;
 import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.Murmur3;
 import io.kvmesh.model.NodeId;
+import io.kvmesh.model.Version;
 import io.kvmesh.repair.Comparison.Mode;
 import io.kvmesh.repair.MerkleMessages.Entry;
 import io.kvmesh.repair.MerkleMessages.EntryPage;
@@ -190,7 +192,7 @@ final class LeafExchange {
                     fetched.add(key);
                 });
             }
-            wanted.forEach(transfer::fetch);
+            wanted.forEach((peer, missing) -> transfer.fetch(peer, missing, this::isInDoubt));
         }
 
         /** One of those that have the newest cell; several if their cells differ nevertheless. */
@@ -226,14 +228,43 @@ final class LeafExchange {
                     }
                 });
             }
-            targets.forEach((peer, missing) -> transfer.push(peer, missing, cell -> isWanted(peer, cell)));
+            targets.forEach(
+                    (peer, missing) -> transfer.push(peer, missing, cell -> isWanted(peer, cell), this::isInDoubt));
+        }
+
+        /** Whether a cell was computed, no majority has it, and it is not known to be the newest of all replicas. */
+        private boolean isInDoubt(KeyedCell cell) {
+            Version version = cell.cell().version();
+            if (version.isPlain() || mode == Mode.PUSH_ALL) {
+                return false;
+            }
+            ClusterView view = seams.view().get();
+            List<NodeId> replicas = view.ring().replicasOf(scope.partition());
+            int heard = 0;
+            int having = 0;
+            for (NodeId replica : replicas) {
+                if (replica.equals(view.self()) || leaves.containsKey(replica)) {
+                    Entry entry = listedBy(replica, cell.key());
+                    heard++;
+                    having += entry != null && entry.version().equals(version) ? 1 : 0;
+                }
+            }
+            boolean isNewestOfAll =
+                    mode.takes() && heard == replicas.size() && Replicas.areSettled(view, scope.partition());
+            return !isNewestOfAll && 2 * having <= replicas.size();
+        }
+
+        /** What a replica had of a key when the window was listed. */
+        private @Nullable Entry listedBy(NodeId replica, Key key) {
+            BitSet differing = leaves.get(replica);
+            boolean differs =
+                    differing != null && differing.get(MerkleTree.leafOf(Murmur3.hash128(key.bytes()), levels));
+            return differs ? others.getOrDefault(replica, Map.of()).get(key) : own.get(key);
         }
 
         private boolean isWanted(NodeId peer, KeyedCell cell) {
             Entry present = lister.entry(cell.key(), cell.cell());
-            int leaf = MerkleTree.leafOf(Murmur3.hash128(cell.key().bytes()), levels);
-            BitSet differing = leaves.get(peer);
-            Entry theirs = differing != null && differing.get(leaf) ? entryOf(peer, cell.key()) : own.get(cell.key());
+            Entry theirs = listedBy(peer, cell.key());
             return beats(present, theirs) && (theirs != null || !mode.withholds() || isUnforgotten(present));
         }
 
@@ -249,10 +280,6 @@ final class LeafExchange {
                 return false;
             }
             return true;
-        }
-
-        private @Nullable Entry entryOf(NodeId peer, Key key) {
-            return others.getOrDefault(peer, Map.of()).get(key);
         }
     }
 }

@@ -2,6 +2,7 @@ package io.kvmesh.repair;
 
 import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.MalformedBytesException;
+import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.KeySpan;
 import io.kvmesh.model.MapDescriptor;
@@ -11,8 +12,10 @@ import io.kvmesh.replica.PageMessages;
 import io.kvmesh.replica.PageMessages.KeyedCell;
 import io.kvmesh.replica.PageMessages.Page;
 import io.kvmesh.replica.ReplyStatus;
+import io.kvmesh.storage.CellCursor;
 import io.kvmesh.transport.Verb;
 import java.util.List;
+import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -27,6 +30,7 @@ final class RangeFetch {
     private final List<Leg> legs;
     private final long bytesPerSecondMax;
     private boolean despiteLosses;
+    private boolean settling;
     private long sinceMicros = PageMessages.ALWAYS;
     private int leg;
     /** From where on the leg is still to be asked for. */
@@ -49,6 +53,12 @@ final class RangeFetch {
     /** From now on what the sources can read is enough, also where something of theirs is lost. */
     RangeFetch despiteLosses() {
         despiteLosses = true;
+        return this;
+    }
+
+    /** All legs are of the same keys. Where their sources have computed different things, the key is settled. */
+    RangeFetch settling() {
+        settling = true;
         return this;
     }
 
@@ -88,6 +98,9 @@ final class RangeFetch {
                         request, epoch, map, span, PageMessages.PAGE_BYTES_MAX, despiteLosses, sinceMicros),
                 (status, answer) -> read(status, answer, span));
         seams.replica().inherit(span, page.horizonMicros());
+        if (settling && leg > 0) {
+            seams.settle(map.id(), inDoubt(span, page));
+        }
         LocalWrites.write(seams, map.id(), page.cells());
         cells += page.cells().size();
         if (page.more()) {
@@ -99,6 +112,28 @@ final class RangeFetch {
         // What it took to fetch and store the page is part of the time that it has to take.
         long dueNanos = (long) (bytesOf(page.cells()) * (NANOS_PER_SECOND / bytesPerSecondMax));
         seams.jobs().pause(askedNanos + dueNanos - seams.clock().monotonicNanos());
+    }
+
+    /** The newer cell of each key in which a page differs from what is here, if that cell was computed. */
+    private List<KeyedCell> inDoubt(KeySpan span, Page page) {
+        TreeMap<Key, Cell> newer = new TreeMap<>();
+        page.cells().forEach(each -> newer.put(each.key(), each.cell()));
+        Key end = page.more() ? KeySpan.after(newer.lastKey()) : span.to();
+        try (CellCursor here = seams.engine().scanDespiteLosses(map.id(), span.from(), end, PageMessages.ALWAYS)) {
+            while (here.next()) {
+                Cell theirs = newer.get(here.key());
+                int order = theirs == null ? 1 : here.version().compareTo(theirs.version());
+                if (order > 0 && !here.version().isPlain()) {
+                    newer.put(here.key(), here.cell());
+                } else if (order >= 0) {
+                    newer.remove(here.key());
+                }
+            }
+        }
+        return newer.entrySet().stream()
+                .filter(each -> !each.getValue().version().isPlain())
+                .map(each -> new KeyedCell(each.getKey(), each.getValue()))
+                .toList();
     }
 
     private static Page read(ReplyStatus status, ByteReader answer, KeySpan span) {

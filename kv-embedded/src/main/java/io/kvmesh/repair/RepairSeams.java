@@ -1,13 +1,22 @@
 package io.kvmesh.repair;
 
 import io.kvmesh.membership.ClusterView;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.MapId;
+import io.kvmesh.replica.PageMessages.KeyedCell;
 import io.kvmesh.replica.Replica;
+import io.kvmesh.replica.Settler;
 import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.Jobs;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
+import io.kvmesh.runtime.Signal;
 import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.transport.Messenger;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 
@@ -25,7 +34,8 @@ public record RepairSeams(
         Supplier<ClusterView> view,
         Clock clock,
         Scheduler scheduler,
-        Jobs jobs) {
+        Jobs jobs,
+        Settler settler) {
     /**
      * How many bytes of records a comparison reads, or moves, in a second: little beside what the disk and one
      * processor can do, so that those who wait for answers do not notice.
@@ -33,6 +43,44 @@ public record RepairSeams(
     static final long BYTES_PER_SECOND_MAX = 32L << 20;
     /** How many bytes of records are read in one go: what else waits for the lane comes between. */
     static final long STEP_BYTES_MAX = 1L << 20;
+
+    private static final int SETTLED_AT_ONCE_MAX = 32;
+    private static final int SETTLE_ATTEMPTS_MAX = 3;
+
+    /**
+     * Has replicas agree on keys before cells are copied that may be proposals which failed. A mere copy could give
+     * such a cell a majority, while a replica that was not heard has a newer proposal that was computed without it.
+     *
+     * <p>Returns also if no majority answers: then a cell may be the last copy of a value, and must not be left behind.
+     */
+    void settle(MapId map, List<KeyedCell> cells) {
+        for (int from = 0; from < cells.size(); from += SETTLED_AT_ONCE_MAX) {
+            List<KeyedCell> open = cells.subList(from, Math.min(cells.size(), from + SETTLED_AT_ONCE_MAX));
+            for (int attempt = 0; !open.isEmpty(); attempt++) {
+                if (attempt == SETTLE_ATTEMPTS_MAX) {
+                    return;
+                }
+                open = unsettled(Objects.requireNonNull(engine.map(map)), open);
+            }
+        }
+    }
+
+    private List<KeyedCell> unsettled(MapDescriptor map, List<KeyedCell> cells) {
+        List<KeyedCell> failed = Collections.synchronizedList(new ArrayList<>());
+        List<Signal> ends = new ArrayList<>();
+        for (KeyedCell each : cells) {
+            Signal end = new Signal();
+            ends.add(end);
+            settler.settle(map, each.key(), each.cell(), settled -> {
+                if (!settled) {
+                    failed.add(each);
+                }
+                end.fire();
+            });
+        }
+        ends.forEach(jobs::await);
+        return failed;
+    }
 
     /** Lets a job wait until so many bytes are paid for. */
     void pay(long bytes) {

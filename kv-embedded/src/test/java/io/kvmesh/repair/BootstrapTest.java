@@ -101,7 +101,8 @@ class BootstrapTest {
                 view,
                 usual.clock(),
                 usual.scheduler(),
-                usual.jobs());
+                usual.jobs(),
+                usual.settler());
         return new Bootstrap(seams, 1 << 20, action -> {}, change -> {});
     }
 }

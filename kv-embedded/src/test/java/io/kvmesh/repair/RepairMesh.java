@@ -187,7 +187,9 @@ final class RepairMesh implements AutoCloseable {
                     this::view,
                     clock,
                     scheduler,
-                    new Jobs(scheduler, clock, blocking));
+                    new Jobs(scheduler, clock, blocking),
+                    // These members have no coordinator.
+                    (map, key, cell, listener) -> listener.accept(false));
         }
 
         NodeId id() {
