@@ -28,11 +28,14 @@ import org.jspecify.annotations.Nullable;
  * <p>The function of {@code compute}, {@code merge} and their like runs in the caller's thread, and again if others
  * have written the key meanwhile. What the method returns is what took effect, which need not be what the function
  * returned last. So it should do nothing but compute. It may read and write other keys; one that writes its own key
- * gets an {@link IllegalStateException}. What it throws is thrown to the caller, and nothing is written.
+ * gets an {@link IllegalStateException}. What it throws is thrown to the caller, and nothing is written. It
+ * may take longer than the operation timeout. Other callers of this member that change the same key wait for it, each
+ * for its own timeout at most.
  *
  * <p>Iterators and streams of the views are weakly consistent: they show what is there all the time exactly once, and
  * what comes or goes meanwhile perhaps. {@code size}, {@code containsValue}, {@code equals} and {@code hashCode} walk
- * the whole map. {@code clear} deletes the keys that it meets, one by one.
+ * the whole map. {@code clear} is not atomic: what is written meanwhile may stay. {@code removeIf} of values and
+ * entries leaves a key that got another value after the filter saw it.
  *
  * <p>Keys and values are never null: {@link NullPointerException}. They are encoded by the caller's thread, on one
  * member and on many alike, so the map never hands out the object that was put in. A key or value above its size limit

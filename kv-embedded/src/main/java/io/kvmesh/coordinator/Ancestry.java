@@ -106,7 +106,7 @@ final class Ancestry {
             }
         }
         boolean isDead = promises.majorityOfSomeGroup(replica -> knowsNothingOf(proposal, replica))
-                || promises.plan().targets().stream().allMatch(replica -> knowsAllSince(proposal, replica));
+                || promises.plan().allReplicas().stream().allMatch(replica -> knowsAllSince(proposal, replica));
         return isDead ? Fate.DEAD : Fate.UNKNOWN;
     }
 

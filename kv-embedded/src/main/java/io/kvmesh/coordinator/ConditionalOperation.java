@@ -16,11 +16,13 @@ import io.kvmesh.replica.Vote;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Signal;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -40,6 +42,8 @@ import org.jspecify.annotations.Nullable;
  *   <li>All this happens under one state of the ring. If that changes, the operation begins again.
  *   <li>Callers of one member that change the same key at the same time share a ballot, see {@link SharedChange}: the
  *       function of each runs on what the one before has made of the key.
+ *   <li>A slow function outlasts its ballot. What it has computed is proposed under the next one, if the key is
+ *       still the same.
  * </ol>
  *
  * @param <R> what the caller learns
@@ -71,13 +75,21 @@ final class ConditionalOperation<R> extends Operation<R> implements WriteRound.O
     private @Nullable SharedChange proposed;
 
     private boolean blind;
+    private volatile Predicate<Version> handOver = version -> false;
     /** Whether it may propose once more what others have computed. Such a version must not look like a plain write. */
     private boolean repeatsOthers;
 
     private boolean settling;
     private boolean leads;
-    /** Whether it is part of a proposal whose end it does not know. */
+    /** Whether it was part of a proposal. One that was found dead may come to life until a later ballot succeeds. */
     private boolean takesPart;
+
+    /**
+     * Whether its time is over. It takes part in nothing more, since its caller may be told that nothing was written.
+     */
+    private boolean expired;
+
+    private volatile @Nullable Computed<R> computed;
 
     /** The caller's thread waits for this, to run the function or to learn the result. */
     private Signal turn = new Signal();
@@ -102,6 +114,20 @@ final class ConditionalOperation<R> extends Operation<R> implements WriteRound.O
      */
     private record Doubt(WriteRound proposal, @Nullable SharedChange change) {}
 
+    /**
+     * What a slow function has returned.
+     *
+     * @param from the value that it saw; null if there was none
+     */
+    private record Computed<R>(@Nullable Cell from, Step<R> step) {
+        /** The values within a shared change have one version. */
+        boolean isFrom(@Nullable Cell cell) {
+            return from == null || cell == null
+                    ? from == null && cell == null
+                    : from.version().equals(cell.version()) && Arrays.equals(from.value(), cell.value());
+        }
+    }
+
     ConditionalOperation(
             CoordinatorContext context,
             MapDescriptor map,
@@ -125,21 +151,31 @@ final class ConditionalOperation<R> extends Operation<R> implements WriteRound.O
         return number;
     }
 
-    /** Goes on for a plain write that some replicas may have, and others refused. */
-    void doubt(WriteRound proposal) {
-        synchronized (this) {
-            doubts.add(new Doubt(proposal, null));
-            meet(proposal.cell().version());
-            meet(proposal.against());
-        }
+    /**
+     * Goes on for a plain write that some replicas may have, and others refused. The function writes the same whatever
+     * the key has, so what it writes is a plain write to all others. To be called before it is started.
+     *
+     * @param newHandOver is asked before each ballot whether a later write takes over, above a version; this one ends
+     *     then
+     */
+    synchronized void goOnFor(WriteRound proposal, Predicate<Version> newHandOver) {
+        blind = true;
+        handOver = newHandOver;
+        doubts.add(new Doubt(proposal, null));
+        meet(proposal.cell().version());
+        meet(proposal.against());
     }
 
-    /**
-     * The function writes the same whatever the key has, so what it writes is a plain write to all others. To be called
-     * before it is started.
-     */
-    synchronized void makeBlind() {
-        blind = true;
+    private boolean isHandedOver() {
+        Version met;
+        synchronized (this) {
+            met = above;
+        }
+        boolean taken = handOver.test(met);
+        if (taken) {
+            succeed(null);
+        }
+        return taken;
     }
 
     /**
@@ -208,6 +244,9 @@ final class ConditionalOperation<R> extends Operation<R> implements WriteRound.O
     }
 
     private void begin() {
+        if (isHandedOver()) {
+            return;
+        }
         ReplicaPlan plan = ReplicaPlan.ofWrite(context.view().get(), key.partition(), level);
         if (!plan.isPossible()) {
             fail(isInDoubt() ? timeout("too few replicas are left to find out") : plan.unavailable("change"));
@@ -311,7 +350,7 @@ final class ConditionalOperation<R> extends Operation<R> implements WriteRound.O
             Fate fate = ancestry.fateOf(doubt.proposal(), present);
             if (fate == Fate.UNKNOWN) {
                 // Those who have not answered yet may know more.
-                if (round.isComplete() && round.close()) {
+                if (round.isComplete() && round.close() && !isHandedOver()) {
                     fail(timeout("replicas do not remember what became of it"));
                 }
                 return;
@@ -373,12 +412,8 @@ final class ConditionalOperation<R> extends Operation<R> implements WriteRound.O
                 followers.addAll(doubt.change().openFollowers());
             }
         }
-        followers.forEach(follower -> follower.setTakesPart(false));
-        context.keyQueues().putBack(place(), List.copyOf(followers));
-    }
 
-    private synchronized void setTakesPart(boolean newTakesPart) {
-        takesPart = newTakesPart;
+        context.keyQueues().putBack(place(), List.copyOf(followers));
     }
 
     private synchronized List<Doubt> doubts() {
@@ -387,10 +422,35 @@ final class ConditionalOperation<R> extends Operation<R> implements WriteRound.O
 
     /** Has the function say what becomes of the key, and hands the change on to the next who waits for it. */
     private void join(SharedChange change) {
-        Step<R> step = function.apply(change.current());
-        setTakesPart(true);
-        change.take(this, step);
-        handOn(change);
+        Cell current = change.current();
+        Cell from = context.living(current);
+        Computed<R> before = computed;
+        long beganNanos = context.clock().monotonicNanos();
+        Step<R> step = before != null && before.isFrom(from) ? before.step() : function.apply(current);
+        if (where != Where.ANYWHERE && allowForSlowFunction(beganNanos)) {
+            computed = new Computed<>(from, step);
+            takeNextBallot(change);
+        } else if (claimPart()) {
+            change.take(this, step);
+            handOn(change);
+        } else {
+            goOnWithout(change);
+        }
+    }
+
+    /** Replicas that lose their power rely on it that no vote comes long after its ballot. */
+    private void takeNextBallot(SharedChange outlasted) {
+        if (outlasted.promises().operation().equals(this)) {
+            beginIfOpen();
+        } else {
+            handOn(outlasted);
+            start();
+        }
+    }
+
+    private synchronized boolean claimPart() {
+        takesPart |= !expired;
+        return !expired;
     }
 
     private static void handOn(SharedChange change) {
@@ -408,6 +468,16 @@ final class ConditionalOperation<R> extends Operation<R> implements WriteRound.O
 
     /** @param settled what took effect already, if this is only to make sure that all have it */
     private void propose(SharedChange change, @Nullable Doubt settled) {
+        if (context.clock().monotonicNanos() - deadlineNanos >= 0) {
+            // Functions have taken the time, and no answer would be waited for.
+            expire();
+            if (!isInDoubt()) {
+                change.openFollowers().forEach(ConditionalOperation::start);
+            } else {
+                change.fail(timeout("its time is over"));
+            }
+            return;
+        }
         PromiseRound round = change.promises();
         WriteRound proposal = new WriteRound(
                 context,
@@ -458,16 +528,21 @@ final class ConditionalOperation<R> extends Operation<R> implements WriteRound.O
         tryAgainLater();
     }
 
-    private synchronized void addDoubt(WriteRound round) {
-        doubts.add(new Doubt(round, proposed));
+    private void addDoubt(WriteRound round) {
+        SharedChange change;
+        synchronized (this) {
+            change = proposed;
+            doubts.add(new Doubt(round, change));
+        }
+        if (change != null && isDone()) {
+            change.fail(timeout("the call that shared its round has ended"));
+        }
     }
 
     @Override
     public boolean beginAgain(WriteRound round) {
-        if (!isDone()) {
-            addDoubt(round);
-            begin();
-        }
+        addDoubt(round);
+        beginIfOpen();
         return true;
     }
 
@@ -587,7 +662,11 @@ final class ConditionalOperation<R> extends Operation<R> implements WriteRound.O
             // What it has led may have taken effect for all who took part.
             for (Doubt doubt : doubts()) {
                 if (doubt.change() != null) {
-                    doubt.change().fail(failure);
+                    doubt.change()
+                            .fail(
+                                    failure.outcome() == KvException.Outcome.UNKNOWN
+                                            ? failure
+                                            : timeout("the call that shared its round has failed"));
                 }
             }
         }
@@ -596,6 +675,19 @@ final class ConditionalOperation<R> extends Operation<R> implements WriteRound.O
 
     @Override
     public void expire() {
+        if (computed != null && deadlineNanos - context.clock().monotonicNanos() > PAUSE_NANOS_MIN) {
+            // The time of a round is over that began before a slow function ran.
+            return;
+        }
+        expireNow();
+        SharedChange change = proposedNow();
+        if (change != null && failureNow() != null) {
+            // Callers that do not wait in a thread have nobody else to end them.
+            change.fail(timeout("the time of the call that shared its round is over"));
+        }
+    }
+
+    private void expireNow() {
         if (isDone()) {
             return;
         }
@@ -603,6 +695,7 @@ final class ConditionalOperation<R> extends Operation<R> implements WriteRound.O
         boolean proposes;
         PromiseRound asked;
         synchronized (this) {
+            expired = true;
             proposes = takesPart || votes != null;
             asked = promises;
         }

@@ -22,9 +22,15 @@ public final class Coordinator implements Settler {
     public static final int KEYS_READ_MAX = ManyKeys.KEYS_MAX;
 
     private final CoordinatorContext context;
+    private final BulkCalls bulk;
 
     public Coordinator(CoordinatorContext context) {
         this.context = context;
+        this.bulk = new BulkCalls(context);
+    }
+
+    public BulkCalls bulk() {
+        return bulk;
     }
 
     /** The deadline of an operation that starts now, in monotonic nanoseconds. */
@@ -124,12 +130,12 @@ public final class Coordinator implements Settler {
      */
     public void clear(MapDescriptor map, ConsistencyLevel level) {
         context.engine().createMap(Clearings.MAP);
-        WriteWindow window = new WriteWindow();
+        BulkCalls.Writes writes = bulk.writes();
         for (int i = 0; i < context.view().get().ring().partitions(); i++) {
             int partition = i;
-            window.add(() -> clear(map, partition, level, deadlineFromNow()));
+            writes.add(0, () -> clear(map, partition, level, deadlineFromNow()));
         }
-        window.awaitAll();
+        writes.finish();
     }
 
     private Operation<Void> clear(MapDescriptor map, int partition, ConsistencyLevel level, long deadlineNanos) {

@@ -50,6 +50,7 @@ public record CoordinatorContext(
         OpenOperations openOperations,
         StampsAbove stampsAbove,
         KeyQueues keyQueues,
+        SharedWrites sharedWrites,
         long operationTimeoutNanos,
         @Nullable HintedHandoff handoff,
         boolean syncsWrites) {
@@ -88,6 +89,7 @@ public record CoordinatorContext(
                 new OpenOperations(),
                 new StampsAbove(engine.generation(), operationTimeoutNanos),
                 new KeyQueues(),
+                new SharedWrites(scheduler, operationTimeoutNanos),
                 operationTimeoutNanos,
                 null,
                 false);
@@ -100,14 +102,20 @@ public record CoordinatorContext(
 
     /**
      * Whether the time of a value was over just now. Others may still see it, as their clocks go: it has to be deleted
-     * before anybody is told that it is gone. A clock of which nothing is known ends no value for others.
+     * before anybody is told that it is gone. A clock that is far ahead ends no value: replicas refuse its ballot.
      */
     boolean hasJustEnded(@Nullable Cell cell) {
-        if (cell == null || cell.expiryMicros() == Cell.NEVER || isAlone() || !stamps.isCompared()) {
+        if (cell == null || cell.expiryMicros() == Cell.NEVER || isAlone()) {
             return false;
         }
         long overMicros = stamps.nowMicros() - cell.expiryMicros();
         return overMicros >= 0 && overMicros <= 2 * HybridClock.AHEAD_MICROS_MAX;
+    }
+
+    /** The cell if it has a value whose time is not over; else null. */
+    @Nullable
+    Cell living(@Nullable Cell cell) {
+        return cell != null && cell.isLive(stamps.nowMicros()) ? cell : null;
     }
 
     /** To ask members about a map. Who does not know it learns it; this member learns what they know of the ring. */
@@ -157,6 +165,7 @@ public record CoordinatorContext(
                 openOperations,
                 stampsAbove,
                 keyQueues,
+                sharedWrites,
                 operationTimeoutNanos,
                 newHandoff,
                 newSyncsWrites);

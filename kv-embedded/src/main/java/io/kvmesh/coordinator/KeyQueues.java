@@ -62,6 +62,8 @@ final class KeyQueues {
         ArrayDeque<ConditionalOperation<?>> queue = waiting.get(key);
         if (queue != null) {
             for (int i = operations.size() - 1; i >= 0; i--) {
+                // It may wait already, if no ballot was proposed since it was last put back.
+                queue.remove(operations.get(i));
                 queue.addFirst(operations.get(i));
             }
         }

@@ -75,7 +75,9 @@ final class LoneChange<R> extends Operation<R> implements WriteCallback {
         StorageEngine engine = context.engine();
         SeenCell seen = engine.see(map.id(), key);
         while (true) {
+            long beganNanos = context.clock().monotonicNanos();
             Step<R> step = function.apply(seen.cell());
+            allowForSlowFunction(beganNanos);
             if (!step.writes()) {
                 succeed(step.result());
                 return;

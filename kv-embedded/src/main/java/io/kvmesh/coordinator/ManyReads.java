@@ -16,6 +16,7 @@ import io.kvmesh.replica.ManyKeys.Asked;
 import io.kvmesh.replica.ManyKeys.Found;
 import io.kvmesh.replica.PeerCall;
 import io.kvmesh.replica.Refusal;
+import io.kvmesh.replica.ReplicaMessages;
 import io.kvmesh.replica.ReplyStatus;
 import io.kvmesh.replica.RingFence.Verdict;
 import io.kvmesh.runtime.Signal;
@@ -79,7 +80,8 @@ final class ManyReads {
         List<Integer> open = new ArrayList<>();
         for (int i = 0; i < cells.length; i++) {
             Found found = agreed(i, askedFor.get(i));
-            if (found == null) {
+            // A value that has just ended must end for all members, which a single read sees to.
+            if (found == null || context.hasJustEnded(found.cell())) {
                 open.add(i);
             } else {
                 cells[i] = found.cell();
@@ -157,8 +159,10 @@ final class ManyReads {
     }
 
     private void readSingly(List<Key> keys, List<Integer> open, @Nullable Cell[] cells) {
-        for (int from = 0; from < open.size(); from += SINGLE_READS_AT_ONCE) {
-            List<Integer> some = open.subList(from, Math.min(open.size(), from + SINGLE_READS_AT_ONCE));
+        int largestBytes = 0;
+        for (int from = 0; from < open.size(); ) {
+            int count = Math.min(SINGLE_READS_AT_ONCE, ManyKeys.cellsAtOnce(largestBytes));
+            List<Integer> some = open.subList(from, Math.min(open.size(), from + count));
             List<ReadOperation> operations = new ArrayList<>(some.size());
             for (int index : some) {
                 long untilNanos = context.clock().monotonicNanos() + context.operationTimeoutNanos();
@@ -167,8 +171,11 @@ final class ManyReads {
                 operations.add(operation);
             }
             for (int i = 0; i < some.size(); i++) {
-                cells[some.get(i)] = operations.get(i).await();
+                Cell cell = operations.get(i).await();
+                cells[some.get(i)] = cell;
+                largestBytes = Math.max(largestBytes, cell == null ? 0 : ReplicaMessages.cellBytes(cell));
             }
+            from += some.size();
         }
     }
 

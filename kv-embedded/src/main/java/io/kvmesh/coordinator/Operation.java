@@ -14,8 +14,16 @@ import org.jspecify.annotations.Nullable;
  * @param <R> the type of the result
  */
 public abstract class Operation<R> extends Signal {
+    /** A function is slow if it takes more than one of so many parts of the operation timeout. */
+    private static final int SLOW_PARTS = 4;
+
+    /** So many slow runs of a function are free. With more, others change the key faster than it can be computed. */
+    private static final int SLOW_RUNS_MAX = 8;
+
     final CoordinatorContext context;
-    final long deadlineNanos;
+
+    /** Moves only for the time that a function of the caller has taken. */
+    volatile long deadlineNanos;
 
     /** Its neighbours among the open ones, which guard both. */
     @Nullable
@@ -24,6 +32,7 @@ public abstract class Operation<R> extends Signal {
     @Nullable
     Operation<?> after;
 
+    private int slowRuns;
     private boolean done;
     private boolean open;
     private @Nullable R result;
@@ -43,16 +52,15 @@ public abstract class Operation<R> extends Signal {
     public final @Nullable R await() {
         endWithStoreAtLast();
         // Also when the result is there already: a simulation lets another thread run between two operations here.
-        boolean fired;
-        try {
-            fired = awaitResult();
-        } catch (InterruptedException e) {
-            fail(interrupted(e));
-            fired = true;
-        }
-        if (!fired) {
-            expire();
-        }
+        do {
+            try {
+                if (!awaitResult()) {
+                    expire();
+                }
+            } catch (InterruptedException e) {
+                fail(interrupted(e));
+            }
+        } while (!isDone());
         return resultNow();
     }
 
@@ -86,6 +94,23 @@ public abstract class Operation<R> extends Signal {
                 future.completeExceptionally(e);
             }
         }));
+    }
+
+    /**
+     * Whether the function of the caller, which began then and has just returned, was slow. The operation gets that
+     * time in addition: the timeout bounds the wait for replicas, and a function may load a value from far away.
+     */
+    final boolean allowForSlowFunction(long beganNanos) {
+        long tookNanos = context.clock().monotonicNanos() - beganNanos;
+        if (tookNanos <= context.operationTimeoutNanos() / SLOW_PARTS) {
+            return false;
+        }
+        synchronized (this) {
+            if (slowRuns++ < SLOW_RUNS_MAX) {
+                deadlineNanos += tookNanos;
+            }
+        }
+        return true;
     }
 
     /** Fails the operation because its time is over. No effect once it is done. */

@@ -11,8 +11,10 @@ import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
+import io.kvmesh.model.Version;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -23,8 +25,13 @@ import org.slf4j.LoggerFactory;
 public final class ReadOperation extends Operation<Cell> {
     private static final Logger LOG = LoggerFactory.getLogger(ReadOperation.class);
 
-    /** After so many rounds in which a replica did not take the newest cell the replicas are asked to agree. */
-    private static final int CONTESTS_MAX = 4;
+    /** After so many rounds in which a replica did not take one and the same cell the replicas are asked to agree. */
+    private static final int STUCK_MAX = 3;
+
+    /**
+     * The same for rounds that find ever newer cells. A ballot would only make the writers of these take ballots, too.
+     */
+    private static final int CONTESTS_MAX = 16;
 
     private final MapDescriptor map;
     private final Key key;
@@ -34,6 +41,8 @@ public final class ReadOperation extends Operation<Cell> {
 
     private @Nullable ReadRound round;
     private int contests;
+    private int stuck;
+    private @Nullable Version contested;
     private boolean repairsTheRest;
 
     ReadOperation(CoordinatorContext context, MapDescriptor map, Key key, ConsistencyLevel level, long deadlineNanos) {
@@ -105,11 +114,12 @@ public final class ReadOperation extends Operation<Cell> {
 
     /** The round has the result. A value whose time is over is none. */
     void onResult(@Nullable Cell cell) {
-        if (level.isMajority() && !inBackground && context.hasJustEnded(cell)) {
+        Cell living = context.living(cell);
+        if (living == null && level.isMajority() && !inBackground && context.hasJustEnded(cell)) {
             settle();
             return;
         }
-        succeed(living(cell));
+        succeed(living);
         boolean more;
         synchronized (this) {
             more = repairsTheRest;
@@ -124,13 +134,16 @@ public final class ReadOperation extends Operation<Cell> {
      * Some replica has something newer than the newest cell that was found, or has promised something higher. As a rule
      * a write is just arriving, and the next round finds it everywhere. If not, the replicas are asked to agree.
      */
-    void onContested() {
+    void onContested(@Nullable Cell newest) {
         if (isDone()) {
             return;
         }
         boolean again;
         synchronized (this) {
-            again = ++contests < CONTESTS_MAX;
+            Version version = newest == null ? null : newest.version();
+            stuck = Objects.equals(version, contested) ? stuck + 1 : 1;
+            contested = version;
+            again = ++contests < CONTESTS_MAX && stuck < STUCK_MAX;
         }
         if (inBackground) {
             succeed(null);
@@ -143,23 +156,25 @@ public final class ReadOperation extends Operation<Cell> {
 
     private void settle() {
         ConditionalOperation<Cell> settling = new ConditionalOperation<>(
-                context, map, key, level, Step::keep, ConditionalOperation.Where.ANYWHERE, deadlineNanos);
+                context,
+                map,
+                key,
+                level,
+                cell -> Step.keep(context.living(cell)),
+                ConditionalOperation.Where.ANYWHERE,
+                deadlineNanos);
         settling.makeSettling();
         settling.start();
         settling.listen(() -> {
             KvException failure = settling.failureNow();
             if (failure == null) {
-                succeed(living(settling.resultNow()));
+                succeed(settling.resultNow());
             } else if (failure instanceof WriteTimeoutException || failure instanceof OverloadedException) {
                 fail(new ReadTimeoutException(describe() + " was not read: " + failure.getMessage()));
             } else {
                 fail(failure);
             }
         });
-    }
-
-    private @Nullable Cell living(@Nullable Cell cell) {
-        return cell != null && cell.isLive(context.stamps().nowMicros()) ? cell : null;
     }
 
     private void repairTheRest() {

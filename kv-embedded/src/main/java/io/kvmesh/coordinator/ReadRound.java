@@ -247,7 +247,7 @@ final class ReadRound implements FailureLog.Asker {
             }
             operation.onResult(result);
         } else if (contested) {
-            operation.onContested();
+            operation.onContested(result);
         }
         if (quiet) {
             endCall();

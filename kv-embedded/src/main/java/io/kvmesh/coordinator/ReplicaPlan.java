@@ -174,6 +174,11 @@ final class ReplicaPlan {
         return view.epoch();
     }
 
+    /** Alive or not. */
+    List<NodeId> allReplicas() {
+        return replicas;
+    }
+
     /** All replicas that are alive, once each. */
     List<NodeId> targets() {
         return targets;

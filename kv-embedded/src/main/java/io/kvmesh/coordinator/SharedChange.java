@@ -109,7 +109,7 @@ final class SharedChange {
     /** What is to be proposed: if nothing changes, what is there once more, or that it has ended. */
     Cell proposal() {
         Cell cell = next;
-        return cell == null || (!writes && context().hasJustEnded(cell))
+        return cell == null || context().hasJustEnded(cell)
                 ? Cell.tombstone(promises.ballot())
                 : cell.withVersion(promises.ballot());
     }

@@ -12,6 +12,7 @@ import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.Version;
 import io.kvmesh.replica.Vote;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -20,6 +21,7 @@ import org.jspecify.annotations.Nullable;
  * <ol>
  *   <li>If fewer replicas are alive than the level requires, and nobody may stand in for the others, it fails before
  *       anything is written.
+ *   <li>At a majority it waits for a write of the same key that this member has under way: {@link SharedWrites}.
  *   <li>It stamps the cell, sends it to all replicas that are alive, and succeeds with the required number of votes.
  *   <li>Replicas that have something newer, as of a member whose clock runs ahead, or that have promised something
  *       higher to a {@link ConditionalOperation}, may leave it without enough votes. If they are sure that nobody has
@@ -43,6 +45,12 @@ public final class WriteOperation extends Operation<Void> implements WriteRound.
     private final Quorum quorum;
     private @Nullable WriteRound round;
     private int stamps;
+
+    /** Whether it ends with a later write: {@link SharedWrites#handOver}. */
+    private volatile boolean handedOver;
+
+    /** Null if it shares no round with others. */
+    private volatile SharedWrites.@Nullable Place place;
     /** Whether it is open if a round before this one left the cell anywhere. */
     private boolean maybeApplied;
     /** The greatest stamp that this member gave before this write began. Written by the thread that starts it. */
@@ -68,12 +76,66 @@ public final class WriteOperation extends Operation<Void> implements WriteRound.
 
     void start() {
         ReplicaPlan plan = plan();
+        if (plan.targets().size() > 1 && plan.decides() && quorum != Quorum.SLOPPY) {
+            SharedWrites.Place shared = new SharedWrites.Place(map.id(), key, level);
+            place = shared;
+            if (!context.sharedWrites().enter(shared, this)) {
+                return;
+            }
+        }
+        try {
+            send(plan, Vote.NOTHING);
+        } catch (RuntimeException | Error e) {
+            // Others may wait for it.
+            ended();
+            throw e;
+        }
+    }
+
+    /** A write of the last of several values, within the time of the first. */
+    static WriteOperation standingFor(List<WriteOperation> callers) {
+        WriteOperation last = callers.get(callers.size() - 1);
+        WriteOperation shared = new WriteOperation(
+                last.context,
+                last.map,
+                last.key,
+                last.value,
+                last.timeToLiveMicros,
+                last.level,
+                last.quorum,
+                callers.get(0).deadlineNanos);
+        shared.place = last.place;
+        return shared;
+    }
+
+    /** Begins a write that stands for others, which end as it does. */
+    void sendFor(List<WriteOperation> callers, Version above) {
+        listen(() -> callers.forEach(caller -> caller.endAs(this)));
+        try {
+            send(plan(), above);
+        } catch (KvException e) {
+            fail(e);
+        } catch (RuntimeException | Error e) {
+            fail(timeout(e.toString()));
+            throw e;
+        }
+    }
+
+    @Override
+    void ended() {
+        SharedWrites.Place shared = place;
+        if (shared != null) {
+            context.sharedWrites().leave(shared, this);
+        }
+    }
+
+    private void send(ReplicaPlan plan, Version above) {
         if (!plan.isPossible()) {
             fail(plan.unavailable("write"));
             return;
         }
         givenBeforeMicros = context.stamps().latestGivenMicros();
-        startRound(plan, Vote.NOTHING, false);
+        startRound(plan, above, false);
     }
 
     @Override
@@ -127,19 +189,37 @@ public final class WriteOperation extends Operation<Void> implements WriteRound.
     private void change(WriteRound failed) {
         ConditionalOperation<Void> again = new ConditionalOperation<>(
                 context, map, key, level, present -> step(), ConditionalOperation.Where.ANYWHERE, deadlineNanos);
-        again.makeBlind();
-        again.doubt(failed);
+        again.goOnFor(failed, this::handOver);
+        again.listen(() -> {
+            if (!handedOver) {
+                endAs(again);
+            }
+        });
         again.start();
-        again.listen(() -> endAs(again));
+    }
+
+    private boolean handOver(Version above) {
+        SharedWrites.Place shared = place;
+        synchronized (this) {
+            maybeApplied = true;
+        }
+        handedOver = shared != null && context.sharedWrites().handOver(shared, this, above);
+        return handedOver;
     }
 
     private void endAs(Operation<Void> again) {
         KvException failure = again.failureNow();
         if (failure == null) {
             succeed(null);
+        } else if (failure.outcome() != KvException.Outcome.UNKNOWN && place != null && mayBeApplied()) {
+            fail(timeout("the write that took its place failed: " + failure.getMessage()));
         } else {
             fail(failure);
         }
+    }
+
+    private synchronized boolean mayBeApplied() {
+        return maybeApplied;
     }
 
     private void stampAgain(WriteRound failed) {
@@ -223,10 +303,11 @@ public final class WriteOperation extends Operation<Void> implements WriteRound.
      * One above all stamps of this life of the member is of an earlier life, before its clock was set back; one that is
      * not above those given before this write began is of an older write, whose stamp its clock has taken back. What
      * was computed without this write must not hide it, whenever that began; in a store that is alone nobody can tell.
+     * At a majority it is no excuse: the later write may fail, and this one be older than what was decided before.
      */
     @Override
     public boolean beganLaterHere(Version newer) {
-        if (context.isAlone()) {
+        if (context.isAlone() || place != null) {
             return false;
         }
         long newerMicros = newer.timestampMicros();

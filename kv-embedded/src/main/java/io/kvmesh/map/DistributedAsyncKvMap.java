@@ -61,7 +61,7 @@ final class DistributedAsyncKvMap<K, V> implements AsyncKvMap<K, V> {
     @Override
     public CompletableFuture<@Nullable V> put(K key, V value) {
         return state.isExact(levels)
-                ? change(key, levels.write(), steps.put(value))
+                ? change(key, levels.write(), steps.put(state.encodeValue(value)))
                 : replaceLoosely(state.key(key), state.encodeValue(value));
     }
 

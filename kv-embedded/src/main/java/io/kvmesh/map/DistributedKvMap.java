@@ -7,15 +7,16 @@ import io.kvmesh.api.KvBatch;
 import io.kvmesh.api.KvMap;
 import io.kvmesh.api.KvScan;
 import io.kvmesh.api.Versioned;
+import io.kvmesh.coordinator.BulkCalls;
 import io.kvmesh.coordinator.Coordinator;
 import io.kvmesh.coordinator.MapScan;
 import io.kvmesh.coordinator.Step;
-import io.kvmesh.coordinator.WriteWindow;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import java.time.Duration;
 import java.util.AbstractMap;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -25,6 +26,7 @@ import java.util.Set;
 import java.util.function.BiConsumer;
 import java.util.function.BiFunction;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /** The blocking view of a map at one pair of consistency levels. Immutable, safe for any thread. */
@@ -135,9 +137,11 @@ public final class DistributedKvMap<K, V> extends AbstractMap<K, V> implements K
     @Override
     public @Nullable V put(K key, V value) {
         Key storageKey = state.key(key);
-        return state.isExact(levels)
-                ? state.change(storageKey, levels.read(), levels.write(), steps.put(value))
-                : replaceLoosely(storageKey, state.encodeValue(value));
+        byte[] encoded = state.encodeValue(value);
+        Supplier<@Nullable V> put = () -> state.isExact(levels)
+                ? state.change(storageKey, levels.read(), levels.write(), steps.put(encoded))
+                : replaceLoosely(storageKey, encoded);
+        return state.bulk().<@Nullable V>inTurn(1, encoded.length, put);
     }
 
     @Override
@@ -160,8 +164,13 @@ public final class DistributedKvMap<K, V> extends AbstractMap<K, V> implements K
     @Override
     public void set(K key, V value) {
         Key storageKey = state.key(key);
-        state.write(storageKey, state.encodeValue(value), levels, state.deadlineFromNow())
-                .await();
+        byte[] encoded = state.encodeValue(value);
+        state.bulk()
+                .inTurn(
+                        1,
+                        encoded.length,
+                        () -> state.write(storageKey, encoded, levels, state.deadlineFromNow())
+                                .await());
     }
 
     @Override
@@ -224,6 +233,15 @@ public final class DistributedKvMap<K, V> extends AbstractMap<K, V> implements K
         return state.change(key, levels.read(), ConsistencyLevel.EACH_QUORUM, step);
     }
 
+    /** Compares bytes, since arrays and other values without {@code equals} never equal a second decoding. */
+    boolean removeIfStill(Key key, byte[] encoded) {
+        Function<@Nullable Cell, Step<Boolean>> step =
+                cell -> cell != null && state.isLive(cell) && Arrays.equals(cell.value(), encoded)
+                        ? Step.write(null, true)
+                        : Step.keep(false);
+        return Boolean.TRUE.equals(change(key, step));
+    }
+
     /** Has a function say what becomes of a key, and what the caller learns then. */
     <R> @Nullable R change(K key, Function<@Nullable V, Step<R>> function) {
         return change(state.key(key), cell -> function.apply(state.decode(cell)));
@@ -253,21 +271,20 @@ public final class DistributedKvMap<K, V> extends AbstractMap<K, V> implements K
      */
     @Override
     public void putAll(Map<? extends K, ? extends V> entries) {
-        WriteWindow window = new WriteWindow();
+        BulkCalls.Writes writes = state.bulk().writes();
         for (Map.Entry<? extends K, ? extends V> entry : entries.entrySet()) {
-            window.add(() -> state.write(
-                    state.key(entry.getKey()), state.encodeValue(entry.getValue()), levels, state.deadlineFromNow()));
+            state.addWrite(writes, state.key(entry.getKey()), state.encodeValue(entry.getValue()), levels);
         }
-        window.awaitAll();
+        writes.finish();
     }
 
     @Override
     public void removeAll(Collection<? extends K> keys) {
-        WriteWindow window = new WriteWindow();
+        BulkCalls.Writes writes = state.bulk().writes();
         for (K key : keys) {
-            window.add(() -> state.write(state.key(key), null, levels, state.deadlineFromNow()));
+            state.addWrite(writes, state.key(key), null, levels);
         }
-        window.awaitAll();
+        writes.finish();
     }
 
     private void readWindow(List<K> window, Map<K, V> found) {

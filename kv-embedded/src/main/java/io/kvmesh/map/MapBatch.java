@@ -11,6 +11,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BiFunction;
 import java.util.function.Function;
 import java.util.function.Supplier;
@@ -18,13 +19,16 @@ import org.jspecify.annotations.Nullable;
 
 /** Calls at the levels of one view of a map. Confined to one thread. */
 final class MapBatch<K, V> implements KvBatch<K, V> {
-    /** More are under way only once some have ended. */
-    private static final int CALLS_AT_ONCE_MAX = 256;
+    /** The size of a call whose value is not known before it is read. */
+    private static final int AS_READ = -1;
 
     private final MapState<K, V> state;
     private final Levels levels;
     private final MapSteps<K, V> steps;
     private final List<Call<?>> calls = new ArrayList<>();
+
+    /** Callbacks of several threads raise it. */
+    private final AtomicInteger readBytesMax = new AtomicInteger();
 
     MapBatch(MapState<K, V> state, Levels levels) {
         this.state = state;
@@ -35,10 +39,12 @@ final class MapBatch<K, V> implements KvBatch<K, V> {
     /** One call, which may be made several times. Immutable. */
     private final class Call<R> {
         private final K key;
+        private final int bytes;
         private final Supplier<? extends Operation<R>> beginning;
         private final Function<@Nullable R, @Nullable V> result;
 
-        Call(K key, Supplier<? extends Operation<R>> beginning, Function<@Nullable R, @Nullable V> result) {
+        Call(K key, int bytes, Supplier<? extends Operation<R>> beginning, Function<@Nullable R, @Nullable V> result) {
+            this.bytes = bytes;
             this.key = key;
             this.beginning = beginning;
             this.result = result;
@@ -80,8 +86,8 @@ final class MapBatch<K, V> implements KvBatch<K, V> {
     }
 
     private <R> KvBatch<K, V> add(
-            K key, Supplier<? extends Operation<R>> beginning, Function<@Nullable R, @Nullable V> result) {
-        calls.add(new Call<>(key, beginning, result));
+            K key, int bytes, Supplier<? extends Operation<R>> beginning, Function<@Nullable R, @Nullable V> result) {
+        calls.add(new Call<>(key, bytes, beginning, result));
         return this;
     }
 
@@ -90,8 +96,14 @@ final class MapBatch<K, V> implements KvBatch<K, V> {
         Key storageKey = state.key(key);
         return add(
                 key,
+                AS_READ,
                 () -> state.readAsync(storageKey, levels.read(), state.deadlineFromNow()),
-                cell -> state.found(state.used(storageKey, cell)));
+                cell -> state.found(read(storageKey, cell)));
+    }
+
+    private @Nullable Cell read(Key key, @Nullable Cell cell) {
+        state.readBytes = readBytesMax.accumulateAndGet(cell == null ? 0 : cell.value().length, Math::max);
+        return state.used(key, cell);
     }
 
     /** As {@link #get}, with nothing for a value that cannot be decoded. */
@@ -99,8 +111,9 @@ final class MapBatch<K, V> implements KvBatch<K, V> {
         Key storageKey = state.key(key);
         add(
                 key,
+                AS_READ,
                 () -> state.readAsync(storageKey, levels.read(), state.deadlineFromNow()),
-                cell -> state.decodeIfPossible(state.used(storageKey, cell)));
+                cell -> state.decodeIfPossible(read(storageKey, cell)));
     }
 
     @Override
@@ -114,23 +127,28 @@ final class MapBatch<K, V> implements KvBatch<K, V> {
     }
 
     private KvBatch<K, V> write(Key storageKey, K key, byte @Nullable [] encoded) {
-        return add(key, () -> state.write(storageKey, encoded, levels, state.deadlineFromNow()), done -> null);
+        return add(
+                key,
+                storageKey.length() + (encoded == null ? 0 : encoded.length),
+                () -> state.write(storageKey, encoded, levels, state.deadlineFromNow()),
+                done -> null);
     }
 
     @Override
     public KvBatch<K, V> putIfAbsent(K key, V value) {
-        return change(key, steps.putIfAbsent(value));
+        return change(key, value, steps.putIfAbsent(value));
     }
 
     @Override
     public KvBatch<K, V> merge(K key, V value, BiFunction<? super V, ? super V, ? extends @Nullable V> function) {
-        return change(key, steps.merge(value, function));
+        return change(key, value, steps.merge(value, function));
     }
 
-    private KvBatch<K, V> change(K key, Function<@Nullable Cell, Step<V>> step) {
+    private KvBatch<K, V> change(K key, V value, Function<@Nullable Cell, Step<V>> step) {
         Key storageKey = state.key(key);
         return add(
                 key,
+                state.encodeValue(value).length,
                 () -> state.changeAsync(storageKey, levels.read(), ConsistencyLevel.EACH_QUORUM, step),
                 result -> result);
     }
@@ -138,14 +156,40 @@ final class MapBatch<K, V> implements KvBatch<K, V> {
     @Override
     public List<Result<K, V>> run() {
         List<Result<K, V>> results = new ArrayList<>(calls.size());
-        for (int from = 0; from < calls.size(); from += CALLS_AT_ONCE_MAX) {
-            List<Supplier<Result<K, V>>> begun = new ArrayList<>();
-            for (Call<?> call : calls.subList(from, Math.min(calls.size(), from + CALLS_AT_ONCE_MAX))) {
-                begun.add(call.begin());
+        while (results.size() < calls.size()) {
+            List<Call<?>> window = window(calls, results.size());
+            long bytes = window.stream().mapToLong(this::bytesOf).sum();
+            try {
+                results.addAll(state.bulk().inTurn(window.size(), bytes, () -> run(window)));
+            } catch (KvException e) {
+                window.forEach(call -> results.add(call.failed(e)));
             }
-            begun.forEach(waiting -> results.add(waiting.get()));
         }
         return results;
+    }
+
+    private List<Result<K, V>> run(List<Call<?>> window) {
+        List<Supplier<Result<K, V>>> begun = new ArrayList<>();
+        state.bulk().begin(() -> window.forEach(call -> begun.add(call.begin())));
+        return begun.stream().map(Supplier::get).toList();
+    }
+
+    /** The calls that are made together, from one on. */
+    private List<Call<?>> window(List<Call<?>> all, int from) {
+        int to = from;
+        long bytes = 0;
+        while (to < all.size()) {
+            bytes += bytesOf(all.get(to));
+            if (!state.bulk().fitsWindow(to - from + 1, bytes)) {
+                break;
+            }
+            to++;
+        }
+        return all.subList(from, to);
+    }
+
+    private int bytesOf(Call<?> call) {
+        return call.bytes == AS_READ ? state.readBytes : call.bytes;
     }
 
     @Override
@@ -166,8 +210,11 @@ final class MapBatch<K, V> implements KvBatch<K, V> {
                 whole.completeExceptionally(failure);
                 return;
             }
-            List<KvException> errors =
-                    results.stream().map(Result::error).filter(Objects::nonNull).toList();
+            List<KvException> errors = results.stream()
+                    .map(Result::error)
+                    .filter(Objects::nonNull)
+                    .distinct()
+                    .toList();
             if (errors.isEmpty()) {
                 whole.complete(collector.apply(results));
             } else {
@@ -182,14 +229,12 @@ final class MapBatch<K, V> implements KvBatch<K, V> {
         if (from >= all.size()) {
             return CompletableFuture.completedFuture(results);
         }
-        int to = Math.min(all.size(), from + CALLS_AT_ONCE_MAX);
+        List<Call<?>> window = window(all, from);
         List<CompletableFuture<Result<K, V>>> begun = new ArrayList<>();
-        for (Call<?> call : all.subList(from, to)) {
-            begun.add(call.beginAsync());
-        }
+        state.bulk().begin(() -> window.forEach(call -> begun.add(call.beginAsync())));
         return CompletableFuture.allOf(begun.toArray(CompletableFuture[]::new)).thenCompose(done -> {
             begun.forEach(each -> results.add(each.join()));
-            return runAsync(all, to, results);
+            return runAsync(all, from + window.size(), results);
         });
     }
 }

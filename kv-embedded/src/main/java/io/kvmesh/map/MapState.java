@@ -7,6 +7,7 @@ import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.api.Versioned;
 import io.kvmesh.codec.KeyCodec;
 import io.kvmesh.codec.ValueCodec;
+import io.kvmesh.coordinator.BulkCalls;
 import io.kvmesh.coordinator.Coordinator;
 import io.kvmesh.coordinator.MapScan;
 import io.kvmesh.coordinator.Operation;
@@ -57,6 +58,9 @@ public final class MapState<K, V> {
     private volatile Agreement agreement;
     /** Why this map is not what was opened any more; null while it is. */
     private volatile @Nullable String ended;
+
+    /** The largest value that the last batch has read. Until one has, values are taken to be large. */
+    volatile int readBytes = BulkCalls.WINDOW_BYTES_MAX / 4;
 
     public MapState(
             MapSpec<K, V> spec,
@@ -242,6 +246,16 @@ public final class MapState<K, V> {
     /** Whether a change at these levels can tell exactly what it replaced. */
     boolean isExact(Levels levels) {
         return coordinator.isAlone() || levels.areExact();
+    }
+
+    BulkCalls bulk() {
+        return coordinator.bulk();
+    }
+
+    /** Adds a write to those of a call for many keys; a null value deletes. */
+    void addWrite(BulkCalls.Writes writes, Key key, byte @Nullable [] value, Levels levels) {
+        writes.add(
+                key.length() + (value == null ? 0L : value.length), () -> write(key, value, levels, deadlineFromNow()));
     }
 
     long deadlineFromNow() {

@@ -20,8 +20,7 @@ final class MapSteps<K, V> {
         this.levels = levels;
     }
 
-    Function<@Nullable Cell, Step<V>> put(V value) {
-        byte[] encoded = state.encodeValue(value);
+    Function<@Nullable Cell, Step<V>> put(byte[] encoded) {
         return cell -> write(encoded, state.decodeIfPossible(cell));
     }
 

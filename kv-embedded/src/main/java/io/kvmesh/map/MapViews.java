@@ -1,8 +1,9 @@
 package io.kvmesh.map;
 
+import io.kvmesh.coordinator.BulkCalls;
 import io.kvmesh.coordinator.MapScan;
 import io.kvmesh.coordinator.MapScan.Found;
-import io.kvmesh.coordinator.WriteWindow;
+import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import java.util.AbstractCollection;
 import java.util.AbstractMap.SimpleEntry;
@@ -11,10 +12,12 @@ import java.util.Collection;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.Spliterator;
 import java.util.Spliterators;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -53,13 +56,13 @@ final class MapViews<K, V> {
             state.clearPartitions(levels.write());
         }
         MapScan scan = state.scan(levels.read());
-        WriteWindow window = new WriteWindow();
+        BulkCalls.Writes writes = state.bulk().writes();
         for (List<Found> page = scan.nextKeys(); !page.isEmpty(); page = scan.nextKeys()) {
             for (Found found : page) {
-                window.add(() -> state.write(found.key(), null, levels, state.deadlineFromNow()));
+                state.addWrite(writes, found.key(), null, levels);
             }
         }
-        window.awaitAll();
+        writes.finish();
     }
 
     private boolean hasMoreKeysThanPartitions() {
@@ -115,7 +118,31 @@ final class MapViews<K, V> {
         }
     }
 
+    /** Removes what a filter accepts, unless the key has got another value since the filter saw it. */
+    private boolean removeEntriesIf(Predicate<? super Map.Entry<K, V>> filter) {
+        boolean removed = false;
+        MapScan scan = state.scan(levels.read());
+        for (List<Found> page = scan.nextRecords(); !page.isEmpty(); page = scan.nextRecords()) {
+            for (Found found : page) {
+                Cell cell = found.cell();
+                V value = state.decode(cell);
+                if (cell != null
+                        && value != null
+                        && filter.test(new WritingEntry(state.decodeKey(found.key()), value))) {
+                    removed |= map.removeIfStill(found.key(), cell.value());
+                }
+            }
+        }
+        return removed;
+    }
+
     private final class Values extends AbstractCollection<V> {
+        @Override
+        public boolean removeIf(Predicate<? super V> filter) {
+            Objects.requireNonNull(filter, "filter");
+            return removeEntriesIf(entry -> filter.test(entry.getValue()));
+        }
+
         @Override
         public Iterator<V> iterator() {
             return new RemovingWalk<>(MapScan::nextRecords, found -> state.decode(found.cell()));
@@ -143,6 +170,11 @@ final class MapViews<K, V> {
     }
 
     private final class Entries extends OnePerKey<Map.Entry<K, V>> {
+        @Override
+        public boolean removeIf(Predicate<? super Map.Entry<K, V>> filter) {
+            return removeEntriesIf(Objects.requireNonNull(filter, "filter"));
+        }
+
         @Override
         public Iterator<Map.Entry<K, V>> iterator() {
             return new RemovingWalk<>(MapScan::nextRecords, found -> {

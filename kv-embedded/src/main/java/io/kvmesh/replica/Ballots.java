@@ -6,6 +6,7 @@ import io.kvmesh.model.HybridClock;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.Mutation;
+import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
 import io.kvmesh.replica.Promise.Remembered;
 import io.kvmesh.storage.Clearings;
@@ -63,10 +64,10 @@ final class Ballots {
     private long[] forgottenMicros = {};
 
     /**
-     * Stamps of plain writes that others than their coordinators brought for keys without a memory: by a hash of the
-     * version the last one, and the greatest before.
+     * Plain writes that others than their coordinators brought for keys without a memory: by a hash of the version the
+     * last one, and the greatest stamp before.
      */
-    private final long[] lateMicros = new long[1 << LATE_BITS];
+    private final @Nullable Late[] late = new Late[1 << LATE_BITS];
 
     private final long[] lateBeforeMicros = new long[1 << LATE_BITS];
     private long[] promisedMicros = {};
@@ -79,6 +80,22 @@ final class Ballots {
     /** @param cleared until which version a partition of a map was cleared; null if it never was */
     Ballots(BiFunction<MapId, Integer, @Nullable Version> cleared) {
         this.cleared = cleared;
+    }
+
+    /** A plain write that somebody else than its coordinator has brought. */
+    private static final class Late {
+        final Version version;
+
+        /** How often it came, less the times that the engine had something newer. */
+        int arrivals;
+
+        /** The state of the ring by which it was stored as a vote; null if that is not known. */
+        @Nullable
+        RingEpoch votedBy;
+
+        Late(Version version) {
+            this.version = version;
+        }
     }
 
     /** What is known of one key. */
@@ -290,9 +307,7 @@ final class Ballots {
 
     private void note(@Nullable Memory memory, Key key, Version version) {
         if (memory == null && version.isPlain()) {
-            int slot = slot(version);
-            lateBeforeMicros[slot] = Math.max(lateBeforeMicros[slot], lateMicros[slot]);
-            lateMicros[slot] = version.timestampMicros();
+            late(version).arrivals++;
         } else if (memory == null) {
             forget(key, version);
         } else if (version.isNewerThan(memory.newest)) {
@@ -384,10 +399,49 @@ final class Ballots {
         forgottenMicros = raise(forgottenMicros, bucket(key), version.timestampMicros());
     }
 
-    private boolean mayHaveComeLate(Version plain) {
+    private Late late(Version plain) {
         int slot = slot(plain);
-        long stampMicros = plain.timestampMicros();
-        return lateMicros[slot] == stampMicros || lateBeforeMicros[slot] >= stampMicros;
+        Late last = late[slot];
+        if (last != null && last.version.equals(plain)) {
+            return last;
+        }
+        Late next = new Late(plain);
+        if (last != null) {
+            lateBeforeMicros[slot] = Math.max(lateBeforeMicros[slot], last.version.timestampMicros());
+        }
+        late[slot] = next;
+        return next;
+    }
+
+    private @Nullable Late knownLate(Version plain) {
+        Late last = late[slot(plain)];
+        return last != null && last.version.equals(plain) ? last : null;
+    }
+
+    private boolean mayHaveComeLate(Version plain) {
+        Late known = knownLate(plain);
+        return (known != null && (known.arrivals > 0 || known.votedBy != null))
+                || lateBeforeMicros[slot(plain)] >= plain.timestampMicros();
+    }
+
+    /**
+     * The engine is done with a late vote for a plain write that was admitted.
+     *
+     * @param votedBy the state of the ring by which it was stored; null if the key had something newer
+     */
+    void cameLate(Version plain, @Nullable RingEpoch votedBy) {
+        Late known = late(plain);
+        if (votedBy != null) {
+            known.votedBy = votedBy;
+        } else if (known.arrivals > 0) {
+            known.arrivals--;
+        }
+    }
+
+    /** Whether a plain write was stored here as a late vote, by this state of the ring. */
+    boolean hasVotedLate(Version plain, RingEpoch asked) {
+        Late known = knownLate(plain);
+        return known != null && asked.equals(known.votedBy);
     }
 
     private static int slot(Version version) {

@@ -11,6 +11,7 @@ import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
 import io.kvmesh.storage.StorageEngine;
 import java.util.ArrayList;
+import java.util.Iterator;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -25,6 +26,7 @@ public final class ManyKeys {
     /** A replica tells no more cells after so many bytes of them. */
     private static final int CELL_BYTES_MAX = 1 << 20;
 
+    private static final int UNKNOWN_CELLS_AT_ONCE = 4;
     private static final int KIND_NOTHING = 0;
     private static final int KIND_VERSION = 1;
     private static final int KIND_CELL = 2;
@@ -89,27 +91,53 @@ public final class ManyKeys {
 
     /** What this member has. Reads the disk. */
     public static List<Found> read(StorageEngine engine, MapId map, List<Asked> keys) {
-        List<Key> wanted =
-                keys.stream().filter(Asked::isCellWanted).map(Asked::key).toList();
-        @Nullable Cell[] cells = wanted.isEmpty() ? new Cell[0] : engine.readAll(map, wanted);
+        Iterator<Found> cells = readCells(
+                        engine,
+                        map,
+                        keys.stream()
+                                .filter(Asked::isCellWanted)
+                                .map(Asked::key)
+                                .toList())
+                .iterator();
         List<Found> found = new ArrayList<>(keys.size());
-        int next = 0;
-        long bytes = 0;
         for (Asked each : keys) {
-            if (!each.isCellWanted()) {
+            if (each.isCellWanted()) {
+                found.add(cells.hasNext() ? cells.next() : LEFT_OUT);
+            } else {
                 Version version = engine.readVersion(map, each.key());
                 found.add(version == null ? NOTHING : new Found(version, null, true));
-                continue;
-            }
-            Cell cell = cells[next++];
-            bytes += cell == null ? 0 : ReplicaMessages.cellBytes(cell);
-            if (cell == null) {
-                found.add(NOTHING);
-            } else {
-                found.add(bytes > CELL_BYTES_MAX ? LEFT_OUT : new Found(cell.version(), cell, true));
             }
         }
         return found;
+    }
+
+    /** The cells of the first keys, as many as fit into an answer. */
+    private static List<Found> readCells(StorageEngine engine, MapId map, List<Key> keys) {
+        List<Found> found = new ArrayList<>(keys.size());
+        long bytes = 0;
+        int largestBytes = 0;
+        while (found.size() < keys.size()) {
+            int end = Math.min(keys.size(), found.size() + cellsAtOnce(largestBytes));
+            for (Cell cell : engine.readAll(map, keys.subList(found.size(), end))) {
+                int cellBytes = cell == null ? 0 : ReplicaMessages.cellBytes(cell);
+                largestBytes = Math.max(largestBytes, cellBytes);
+                bytes += cellBytes;
+                if (bytes > CELL_BYTES_MAX) {
+                    return found;
+                }
+                found.add(cell == null ? NOTHING : new Found(cell.version(), cell, true));
+            }
+        }
+        return found;
+    }
+
+    /**
+     * How many cells to read at once, so that they take about as much as an answer.
+     *
+     * @param largestBytes of the cells that were read before; 0 if there was none
+     */
+    public static int cellsAtOnce(int largestBytes) {
+        return largestBytes == 0 ? UNKNOWN_CELLS_AT_ONCE : Math.max(1, CELL_BYTES_MAX / largestBytes);
     }
 
     static int answerBytes(List<Found> found) {

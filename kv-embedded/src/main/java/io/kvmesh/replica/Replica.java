@@ -79,7 +79,7 @@ public final class Replica {
         WriteGate gate = vote.isPlain() ? plainWrites : admitted -> ballots.admits(admitted, vote);
         try {
             Verdict verdict = fence.write(asked, mutation.key().partition(), () -> {
-                if (!engine.writeIf(mutation, gate, callback)) {
+                if (!engine.writeIf(mutation, gate, counting(asked, mutation, vote, callback))) {
                     callback.onForbidden(engine.exclusively(() -> ballots.greatest(mutation.map(), mutation.key())));
                 }
             });
@@ -94,6 +94,34 @@ public final class Replica {
                     new KeyOfMap(mutation.map(), mutation.key()),
                     mutation.cell().version());
         }
+    }
+
+    /**
+     * A read may bring a plain write here before its coordinator does. That vote stands for the coordinator, too, also
+     * if a newer cell has replaced it since.
+     */
+    private WriteCallback counting(RingEpoch asked, Mutation mutation, Vote vote, WriteCallback callback) {
+        Version version = mutation.cell().version();
+        boolean isLate = vote.kind() == Vote.Kind.LATE && version.isPlain();
+        return new WriteCallback() {
+            @Override
+            public void onWritten(@Nullable Version newer) {
+                if (isLate) {
+                    engine.exclusively(() -> {
+                        ballots.cameLate(version, newer == null ? asked : null);
+                        return null;
+                    });
+                }
+                boolean stands = newer == null
+                        || (vote.isPlain() && engine.exclusively(() -> ballots.hasVotedLate(version, asked)));
+                callback.onWritten(stands ? null : newer);
+            }
+
+            @Override
+            public void onFailed(KvException reason) {
+                callback.onFailed(reason);
+            }
+        };
     }
 
     /**

@@ -154,6 +154,11 @@ public final class StorageEngine implements AutoCloseable {
         return generation;
     }
 
+    /** How much may be written at once without outrunning a flush. */
+    public long memtableBytes() {
+        return config.memtableBytes();
+    }
+
     /** The greatest stamp of anything stored, or 0. */
     public long timestampMicrosMax() {
         ensureOpen();
@@ -360,7 +365,6 @@ public final class StorageEngine implements AutoCloseable {
     public <T extends @Nullable Object> T exclusively(Supplier<T> action) {
         appendLock.lock();
         try {
-            ensureOpen();
             return action.get();
         } finally {
             appendLock.unlock();

@@ -9,7 +9,6 @@ import io.kvmesh.codec.ByteReader;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.HybridClock;
-import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
@@ -53,7 +52,7 @@ class WriteDeliveryTest {
     private static final NodeId TWO = new NodeId(2);
     private static final NodeId THREE = new NodeId(3);
     private static final MapDescriptor MAP = MapDescriptor.of("cities", "string/1", "string/1");
-    private static final Key KEY = Key.of(0, new byte[] {1});
+
     private static final long TIMEOUT_NANOS = TimeUnit.HOURS.toNanos(4);
     private static final long PATIENCE_NANOS = TIMEOUT_NANOS / 4;
 
@@ -64,6 +63,8 @@ class WriteDeliveryTest {
     private final RecordingMessenger messenger = new RecordingMessenger();
     private StorageEngine engine;
     private Coordinator coordinator;
+
+    private byte writes;
 
     @BeforeEach
     void open() {
@@ -108,9 +109,10 @@ class WriteDeliveryTest {
     }
 
     private ReplyHandler write() {
+        // Writes of one key would wait for each other.
         coordinator.write(
                 MAP,
-                KEY,
+                new Partitioner(1).key(new byte[] {writes++}),
                 new byte[] {7},
                 Cell.NEVER,
                 ConsistencyLevel.ALL,

@@ -97,20 +97,19 @@ class WriteOutcomeTest {
         assertMaybeWritten(operation);
     }
 
-    /** Each of two writes meets the same newer version, the second one also the first one's second copy here. */
     @Test
     void aWriteIsNotDoneWhereAnOlderVersionThanThatOfALaterWriteHidesIt() {
         Coordinator coordinator = coordinator(view(Replication.of(3), List.of(ONE, TWO, SELF), List.of()));
         WriteOperation first = write(coordinator, ConsistencyLevel.QUORUM);
         WriteOperation second = write(coordinator, ConsistencyLevel.QUORUM);
         ReplyHandler firstRound = round(0);
-        ReplyHandler secondRound = round(1);
+        assertThat(messenger.waiting()).as("the second one waits for the first").hasSize(1);
         byte[] newer = newerVersion();
+
         firstRound.onReply(ONE, RecordingMessenger.reply(ReplyStatus.WRITTEN_BUT_OLDER, newer));
+        firstRound.onReply(TWO, RecordingMessenger.reply(ReplyStatus.WRITTEN_BUT_OLDER, newer));
+
         assertThat(first.isDone()).as("it is stamped again").isFalse();
-
-        secondRound.onReply(ONE, RecordingMessenger.reply(ReplyStatus.WRITTEN_BUT_OLDER, newer));
-
         assertThat(second.isDone()).as("it is hidden by what it should hide").isFalse();
     }
 

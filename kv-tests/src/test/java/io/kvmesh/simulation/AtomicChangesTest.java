@@ -4,9 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.kvmesh.api.AsyncKvMap;
+import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.KvException.Outcome;
 import io.kvmesh.api.KvMap;
+import io.kvmesh.api.WriteTimeoutException;
 import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.SimMember;
 import io.kvmesh.testkit.SimThread;
@@ -16,9 +18,12 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Collectors;
 import java.util.stream.LongStream;
+import org.junit.jupiter.api.Test;
 
 /** What depends on the value before is right, whoever changes the key meanwhile and whatever happens to members. */
 class AtomicChangesTest {
@@ -143,6 +148,88 @@ class AtomicChangesTest {
         CompletableFuture<Map<String, Long>> tooFew = map.getAll(entries.keySet());
         cluster.runFor(Duration.ofSeconds(10));
         assertThatThrownBy(tooFew::join).hasCauseInstanceOf(KvException.class);
+    }
+
+    @KvSim(members = 3, seeds = 3)
+    void aFunctionMayTakeLongerThanTheOperationTimeoutAndRunsOnce(SimCluster cluster) {
+        AtomicLong runs = new AtomicLong();
+        cluster.member(0)
+                .run(
+                        "loader",
+                        () -> visits(cluster.member(0)).computeIfAbsent("home", key -> {
+                            SimThread.sleep(Duration.ofSeconds(30));
+                            return runs.incrementAndGet();
+                        }));
+        cluster.join(Duration.ofMinutes(1));
+
+        assertThat(runs).hasValue(1);
+        assertThat(visits(cluster.member(1)).get("home")).isEqualTo(1);
+    }
+
+    @KvSim(members = 3, seeds = 1)
+    void aFilterRemovesOnlyTheValueThatItSaw(SimCluster cluster) {
+        KvMap<String, Long> map = visits(cluster.member(0));
+        map.putAll(Map.of("changed", 1L, "same", 1L));
+
+        map.values().removeIf(value -> {
+            visits(cluster.member(1)).set("changed", 2L);
+            return value == 1;
+        });
+
+        assertThat(new TreeMap<>(map)).isEqualTo(Map.of("changed", 2L));
+    }
+
+    @KvSim(members = 3, seeds = 3)
+    void aFailedChangeThatARepairHasSpreadIsNotLostToAnotherOne(SimCluster cluster) {
+        leaveTwoFailedChanges(cluster);
+        ended(cluster, cluster.member(0).store().admin().startRepair("visits"));
+        assertThat(visits(cluster.member(0)).get("home")).isEqualTo(1);
+
+        cluster.member(2).start();
+        cluster.awaitAllAlive();
+
+        assertThat(visits(cluster.member(2)).with(ConsistencyLevel.ALL).get("home"))
+                .isEqualTo(1);
+    }
+
+    @Test
+    void aFailedChangeThatANewReplicaHasFetchedIsNotLostToAnotherOne() {
+        try (SimCluster cluster = SimCluster.of(4).seed(1)) {
+            cluster.members().subList(0, 3).forEach(SimMember::start);
+            cluster.awaitAllAlive();
+            String gone = cluster.member(2).store().admin().nodeId();
+            leaveTwoFailedChanges(cluster);
+            cluster.member(0).store().admin().removeMember(gone);
+            cluster.settle();
+            cluster.member(3).start();
+            cluster.settle();
+            cluster.network().isolate(0);
+            assertThat(visits(cluster.member(1)).get("home")).isEqualTo(1);
+
+            cluster.network().heal();
+            cluster.member(2).start();
+            cluster.runFor(Duration.ofMinutes(2));
+
+            assertThat(visits(cluster.member(2)).with(ConsistencyLevel.ALL).get("home"))
+                    .isEqualTo(1);
+            cluster.finish();
+        }
+    }
+
+    /** Only the second member has a 1. Only the third has a 2, which is newer and knows nothing of the 1; it dies. */
+    private static void leaveTwoFailedChanges(SimCluster cluster) {
+        cluster.running()
+                .forEach(member -> visits(member).with(ConsistencyLevel.ALL).set("home", 0L));
+        for (int member : List.of(1, 2)) {
+            assertThatThrownBy(() -> visits(cluster.member(member)).merge("home", (long) member, (old, more) -> {
+                        cluster.network().isolate(member);
+                        return old + more;
+                    }))
+                    .isInstanceOf(WriteTimeoutException.class);
+        }
+        cluster.member(2).kill();
+        cluster.network().heal();
+        cluster.runFor(Duration.ofMinutes(1));
     }
 
     private static <T> T ended(SimCluster cluster, CompletableFuture<T> future) {

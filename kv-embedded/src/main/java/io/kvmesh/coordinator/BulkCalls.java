@@ -1,0 +1,187 @@
+package io.kvmesh.coordinator;
+
+import io.kvmesh.api.OverloadedException;
+import io.kvmesh.api.WriteTimeoutException;
+import io.kvmesh.runtime.Signal;
+import io.kvmesh.transport.MessengerLimits;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Paces calls for many keys, and for large values, so that what has begun is done in time. Guarded by its own monitor,
+ * which is not held while anybody waits.
+ *
+ * <ol>
+ *   <li>A call for many keys is cut into windows, by number and by bytes. The requests of a window go to each member
+ *       in one frame.
+ *   <li>Windows and large values of all callers take half of what may be under way to a peer. The other half is for
+ *       single small calls, and for replicas that answer after the quorum.
+ *   <li>A caller waits for room in the order of arrival, and the time of its operations begins only then.
+ * </ol>
+ */
+public final class BulkCalls {
+    /** Also what is read at once. */
+    public static final int WINDOW_BYTES_MAX = 1 << 20;
+
+    private static final int WINDOW_OPERATIONS_MAX = 256;
+
+    /** A single value below this takes no room: threads cannot bring enough of them at once. */
+    private static final int LARGE_BYTES = 64 << 10;
+
+    /** More than this keeps no line busier, and only makes each operation take longer. */
+    private static final long UNDER_WAY_BYTES_MAX = 4 << 20;
+
+    private final CoordinatorContext context;
+    private final int operationsMax;
+    private final long bytesMax;
+    private final ArrayDeque<Room> waiting = new ArrayDeque<>();
+    private int operations;
+    private long bytes;
+    private volatile long succeededNanos;
+
+    private record Room(int operations, long bytes, Signal given) {}
+
+    BulkCalls(CoordinatorContext context) {
+        this.context = context;
+        MessengerLimits limits = context.messenger().limits();
+        this.operationsMax = Math.max(1, limits.peerMessagesMax() / 2);
+        this.bytesMax = Math.min(
+                UNDER_WAY_BYTES_MAX,
+                Math.min(limits.peerBytesMax(), context.engine().memtableBytes()) / 2);
+    }
+
+    /** Whether so much may be in one window. A single operation always may. */
+    public boolean fitsWindow(int count, long sumBytes) {
+        return count <= 1
+                || (count <= Math.min(WINDOW_OPERATIONS_MAX, operationsMax)
+                        && sumBytes <= Math.min(WINDOW_BYTES_MAX, bytesMax));
+    }
+
+    /** Begins the operations of a window. */
+    public void begin(Runnable beginning) {
+        context.messenger().bundle(beginning);
+    }
+
+    /**
+     * Makes a call that waits for its operations, once there is room for them.
+     *
+     * @throws OverloadedException if none of the calls before it succeeds for the time of an operation
+     */
+    public <T extends @Nullable Object> T inTurn(int count, long sumBytes, Supplier<T> call) {
+        if ((count <= 1 && sumBytes < LARGE_BYTES) || context.isAlone()) {
+            return call.get();
+        }
+        Room room = new Room(count, sumBytes, new Signal());
+        try {
+            enter(room);
+            await(room);
+            T result = call.get();
+            succeededNanos = context.clock().monotonicNanos();
+            return result;
+        } finally {
+            leave(room);
+        }
+    }
+
+    private synchronized void enter(Room room) {
+        waiting.add(room);
+        giveRoom();
+    }
+
+    private synchronized void leave(Room room) {
+        if (room.given().isFired()) {
+            operations -= room.operations();
+            bytes -= room.bytes();
+        } else {
+            waiting.remove(room);
+        }
+        giveRoom();
+    }
+
+    private void giveRoom() {
+        for (Room next = waiting.peek(); next != null; next = waiting.peek()) {
+            if (operations > 0 && (operations + next.operations() > operationsMax || bytes + next.bytes() > bytesMax)) {
+                return;
+            }
+            waiting.remove();
+            operations += next.operations();
+            bytes += next.bytes();
+            next.given().fire();
+        }
+    }
+
+    private void await(Room room) {
+        while (!room.given().isFired()) {
+            long before = succeededNanos;
+            try {
+                long untilNanos = context.clock().monotonicNanos() + context.operationTimeoutNanos();
+                if (!context.blocking().await(room.given(), untilNanos) && succeededNanos == before) {
+                    throw new OverloadedException("a call of " + room.bytes()
+                            + " bytes waited for others, of which none succeeded within "
+                            + context.operationTimeoutNanos() / 1_000_000 + " ms. Nothing was written; retry later.");
+                }
+            } catch (InterruptedException e) {
+                throw new WriteTimeoutException(
+                        "the calling thread was interrupted while it waited for other calls", e);
+            }
+        }
+    }
+
+    /** For the writes of one caller. */
+    public Writes writes() {
+        return new Writes();
+    }
+
+    /** Writes that are made window by window. Confined to one thread. */
+    public final class Writes {
+        private final List<Supplier<? extends Operation<?>>> window = new ArrayList<>();
+        private long windowBytes;
+
+        private Writes() {}
+
+        /** Adds a write. Makes those before it if they fill a window, and throws as {@link #finish} does. */
+        public void add(long writeBytes, Supplier<? extends Operation<?>> write) {
+            if (!fitsWindow(window.size() + 1, windowBytes + writeBytes)) {
+                finish();
+            }
+            window.add(write);
+            windowBytes += writeBytes;
+        }
+
+        /** Returns when all have ended, and throws the first failure with the others as suppressed ones. */
+        public void finish() {
+            inTurn(window.size(), windowBytes, this::makeAll);
+            window.clear();
+            windowBytes = 0;
+        }
+
+        private @Nullable Void makeAll() {
+            List<Operation<?>> begun = new ArrayList<>(window.size());
+            // Writes that share a round share its failure.
+            Set<RuntimeException> failures = new LinkedHashSet<>();
+            try {
+                begin(() -> window.forEach(write -> begun.add(write.get())));
+            } catch (RuntimeException e) {
+                failures.add(e);
+            }
+            for (Operation<?> operation : begun) {
+                try {
+                    operation.await();
+                } catch (RuntimeException e) {
+                    failures.add(e);
+                }
+            }
+            if (failures.isEmpty()) {
+                return null;
+            }
+            RuntimeException first = failures.iterator().next();
+            failures.stream().skip(1).forEach(first::addSuppressed);
+            throw first;
+        }
+    }
+}
