@@ -201,6 +201,12 @@ public final class SimLoop {
 
     /** The number of the member whose task runs now; negative outside of tasks, and for what belongs to no member. */
     public int memberNow() {
+        SimThread thread = currentThread();
+        SimProcess process = thread == null ? null : thread.process();
+        if (process != null) {
+            // Also while the thread of a killed process runs its finally blocks, which is no event of that process.
+            return process.member();
+        }
         return memberNow;
     }
 

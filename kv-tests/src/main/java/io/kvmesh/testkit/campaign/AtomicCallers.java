@@ -18,6 +18,7 @@ import io.kvmesh.testkit.history.TimedCall;
 import io.kvmesh.testkit.history.Violation;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -33,9 +34,21 @@ import org.jspecify.annotations.Nullable;
  * what it would return alone.
  */
 final class AtomicCallers {
-    private static final String MAP = "atomic";
+    static final String MAP = "atomic";
+
     private static final int KEYS = 2;
     private static final int CALLERS = 3;
+    private static final int RACERS = 8;
+
+    /** A race goes on to the next key after so many calls: the search for an order of many more would not end. */
+    private static final int RACE_CALLS = 40;
+
+    private static final Duration RACE_PAUSE_MAX = Duration.ofMillis(800);
+
+    /** So long a slow function takes at most, while its ballot is promised. */
+    private static final Duration FUNCTION_MAX = Duration.ofMillis(200);
+
+    private static final double SLOW_SHARE = 0.2;
     /** Between two looks whether the members of all callers still run. */
     private static final Duration LOOK = Duration.ofMillis(500);
 
@@ -50,26 +63,50 @@ final class AtomicCallers {
     private static final int TIMES_TO_LIVE = 9;
 
     private static final double CLEAR_SHARE = 0.02;
+    private static final double RACE_CLEAR_SHARE = 0.08;
     /** More keys than there are partitions, which are cleared as a whole then. Larger rings are left alone. */
     private static final int FILLERS = 33;
 
     private static final long STATES_PER_KEY_MAX = 1_000_000;
+    private static final long STATES_PER_RACE_MAX = 10_000;
+    private static final long STAMP_AHEAD_NANOS = Duration.ofSeconds(2).toNanos();
 
     private final SimCluster cluster;
+    private final boolean races;
+    private final double clearShare;
     private final boolean clocksAreClose;
+
+    /** Each as often as it is likely. */
+    private final List<Method> methods = new ArrayList<>(List.of(Method.values()));
+
     private final RandomSource random;
     private final Map<String, List<Attempt>> attempts = new TreeMap<>();
+    private final List<Attempt> clearings = new ArrayList<>();
     private final List<@Nullable SimThread> threads = new ArrayList<>();
     private int values;
+
+    /** Calls that may have done something. A race stays at its key while all calls are refused. */
+    private int counted;
+
     private boolean stopped;
 
-    /** @param clocksAreClose only then it is known when a value ends, and some do */
-    AtomicCallers(SimCluster cluster, boolean clocksAreClose, RandomSource random) {
+    /**
+     * @param races see {@link Scenario#races}
+     * @param clocksAreClose only then it is known when a value ends, and some do
+     */
+    AtomicCallers(SimCluster cluster, boolean races, boolean clocksAreClose, RandomSource random) {
         this.cluster = cluster;
+        this.races = races;
+        // A clearing that fails may explain any value that is lost later.
+        this.clearShare = !races ? CLEAR_SHARE : random.chance(0.25) ? RACE_CLEAR_SHARE : 0;
         this.clocksAreClose = clocksAreClose;
         this.random = random;
-        for (int caller = 0; caller < CALLERS; caller++) {
-            threads.add(null);
+        threads.addAll(Collections.nCopies(races ? RACERS : CALLERS, null));
+        if (races) {
+            // Plain writes and reads have their short ways only where ballots are rare.
+            for (Method frequent : List.of(Method.GET, Method.SET, Method.COMPUTE)) {
+                methods.addAll(Collections.nCopies(random.chance(0.5) ? 1 : 8 << random.nextInt(4), frequent));
+            }
         }
     }
 
@@ -84,6 +121,10 @@ final class AtomicCallers {
         private final List<EntryCall> calls = new ArrayList<>(1);
 
         private long returnNanos = -1;
+
+        /** When a clearing returned or failed. */
+        private long overNanos = Operation.NEVER;
+
         private String end = "its process ended";
 
         Attempt(int member, String method, long callNanos, Duration timeToLive) {
@@ -132,7 +173,7 @@ final class AtomicCallers {
         if (stopped) {
             return;
         }
-        for (int caller = 0; caller < CALLERS; caller++) {
+        for (int caller = 0; caller < threads.size(); caller++) {
             SimThread thread = threads.get(caller);
             if (thread == null || thread.isEnded()) {
                 threads.set(caller, begin(caller));
@@ -154,11 +195,12 @@ final class AtomicCallers {
 
     private void call(SimMember member) {
         while (!stopped && member.isOpen()) {
-            if (random.chance(CLEAR_SHARE)) {
+            if (random.chance(clearShare)) {
                 clear(member);
             }
-            String key = "a" + random.nextInt(KEYS);
-            Method method = Method.values()[random.nextInt(Method.values().length)];
+
+            String key = "a" + (firstKey() + random.nextInt(races ? 1 : KEYS));
+            Method method = methods.get(random.nextInt(methods.size()));
             Duration timeToLive = drawTimeToLive();
             Attempt attempt =
                     new Attempt(member.index(), method.name(), cluster.loop().nowNanos(), timeToLive);
@@ -175,9 +217,14 @@ final class AtomicCallers {
                     attempt.calls.clear();
                 }
             }
-            Duration pauseMax = random.chance(BURST_SHARE) ? PAUSE_IN_BURST_MAX : PAUSE_MAX;
+            counted += attempt.calls.isEmpty() ? 0 : 1;
+            Duration pauseMax = random.chance(BURST_SHARE) ? PAUSE_IN_BURST_MAX : races ? RACE_PAUSE_MAX : PAUSE_MAX;
             SimThread.sleep(Duration.ofNanos(1 + random.nextLong(pauseMax.toNanos())));
         }
+    }
+
+    private int firstKey() {
+        return races ? counted / RACE_CALLS : 0;
     }
 
     /** From shorter than a call to longer than a pause. */
@@ -189,32 +236,38 @@ final class AtomicCallers {
 
     /** Deletes each key once, or twice: with its partition, and if it is there again when the rest is gone through. */
     private void clear(SimMember member) {
-        List<Attempt> certain = new ArrayList<>();
-        for (int key = 0; key < KEYS; key++) {
-            for (int time = 0; time < 2; time++) {
-                Attempt attempt =
-                        new Attempt(member.index(), "CLEAR", cluster.loop().nowNanos(), Duration.ZERO);
-                attempt.calls.add(EntryCall.set(null, Observation.NONE));
-                attempts.computeIfAbsent("a" + key, absent -> new ArrayList<>()).add(attempt);
-                if (time == 0) {
-                    certain.add(attempt);
-                }
-            }
-        }
+        Attempt clearing = new Attempt(member.index(), "CLEAR", cluster.loop().nowNanos(), Duration.ZERO);
+        clearings.add(clearing);
         try {
             KvMap<String, String> map = member.store().map(MAP, String.class, String.class);
             Map<String, String> fillers = new TreeMap<>();
-            for (int i = 0; i < FILLERS; i++) {
+            for (int i = 0; i < Math.min(FILLERS, member.config().partitions() + 1); i++) {
                 fillers.put("f" + i, "");
             }
             map.putAll(fillers);
             map.clear();
-            certain.forEach(attempt -> {
-                attempt.returnNanos = cluster.loop().nowNanos();
-                attempt.end = "";
-            });
+            clearing.returnNanos = cluster.loop().nowNanos();
+            clearing.end = "";
         } catch (KvException e) {
-            certain.forEach(attempt -> attempt.end = e.getClass().getSimpleName() + ": " + e.getMessage());
+            clearing.end = e.getClass().getSimpleName() + ": " + e.getMessage();
+        } finally {
+            clearing.overNanos = cluster.loop().nowNanos();
+        }
+    }
+
+    /** Adds what clearings did to a key, as far as its calls can tell. */
+    private void addClearings(List<TimedCall<CallInTime>> calls, List<Attempt> made, long clocksApartNanos) {
+        long firstNanos = made.get(0).callNanos;
+        long lastNanos =
+                made.stream().mapToLong(attempt -> attempt.returnNanos).max().orElseThrow();
+        EntryCall deletion = EntryCall.set(null, Observation.NONE);
+        for (Attempt clearing : clearings) {
+            // One that failed may take effect later, but on no value with a later stamp.
+            long sinceNanos = clearing.returnNanos < 0 ? firstNanos - clocksApartNanos - STAMP_AHEAD_NANOS : firstNanos;
+            if (clearing.callNanos <= lastNanos && clearing.overNanos >= sinceNanos) {
+                calls.add(clearing.timed(deletion));
+                calls.add(new Attempt(clearing.member, "CLEAR", clearing.callNanos, Duration.ZERO).timed(deletion));
+            }
         }
     }
 
@@ -284,6 +337,9 @@ final class AtomicCallers {
     private String note(Attempt attempt, @Nullable String old) {
         String value = "v" + ++values;
         attempt.calls.add(EntryCall.compareAndSet(old, value, Observation.NONE));
+        if (races && random.chance(SLOW_SHARE)) {
+            SimThread.sleep(Duration.ofNanos(1 + random.nextLong(FUNCTION_MAX.toNanos())));
+        }
         return value;
     }
 
@@ -304,8 +360,9 @@ final class AtomicCallers {
             for (Attempt attempt : made) {
                 attempt.calls.forEach(call -> calls.add(attempt.timed(call)));
             }
-            Linearization<CallInTime> found =
-                    LinearizabilitySearch.run(new ExpiringEntryModel(clocksApartNanos), calls, STATES_PER_KEY_MAX);
+            addClearings(calls, made, clocksApartNanos);
+            Linearization<CallInTime> found = LinearizabilitySearch.run(
+                    new ExpiringEntryModel(clocksApartNanos), calls, races ? STATES_PER_RACE_MAX : STATES_PER_KEY_MAX);
             if (found.verdict() == Verdict.NOT_LINEARIZABLE) {
                 long seenNanos =
                         found.unplaced().isEmpty() ? 0 : found.unplaced().get(0).latestNanos();

@@ -15,6 +15,8 @@ record FaultPlan(List<Fault> faults) {
     private static final double FEWER_CHANCE = 0.5;
     private static final long SPAN_MIN_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
     private static final long SPAN_MAX_NANOS = TimeUnit.SECONDS.toNanos(15);
+    private static final double RACE_KIND_CHANCE = 0.5;
+    private static final int RACE_SHORTER = 8;
     private static final double LN_2 = 0.6931471805599453;
 
     FaultPlan {
@@ -24,13 +26,13 @@ record FaultPlan(List<Fault> faults) {
     static FaultPlan draw(Scenario scenario, RunSettings settings, RandomSource random) {
         List<FaultKind> kinds = new ArrayList<>();
         for (FaultKind kind : scenario.kinds()) {
-            boolean drawn = random.chance(KIND_CHANCE);
+            boolean drawn = random.chance(scenario.races() ? RACE_KIND_CHANCE : KIND_CHANCE);
             boolean wanted = drawn || scenario.always().contains(kind);
             if (wanted && isPossible(kind, settings)) {
                 kinds.add(kind);
             }
         }
-        if (!scenario.always().isEmpty() && random.chance(FEWER_CHANCE)) {
+        if (!scenario.races() && !scenario.always().isEmpty() && random.chance(FEWER_CHANCE)) {
             // So that what else is in the way is not always there.
             kinds.removeIf(kind -> kind.group() == FaultKind.Group.PROCESS);
         }
@@ -44,7 +46,7 @@ record FaultPlan(List<Fault> faults) {
         if (kinds.isEmpty()) {
             return new FaultPlan(List.of());
         }
-        int count = 1 + random.nextInt(Math.min(FAULTS_MAX, 3 + 4 * kinds.size()));
+        int count = 1 + random.nextInt(scenario.races() ? FAULTS_MAX : Math.min(FAULTS_MAX, 3 + 4 * kinds.size()));
         long[] times = IntStream.range(0, count)
                 .mapToLong(i -> random.nextLong(settings.faultTime().toNanos()))
                 .sorted()
@@ -52,9 +54,30 @@ record FaultPlan(List<Fault> faults) {
         List<Fault> faults = new ArrayList<>();
         for (int number = 0; number < count; number++) {
             FaultKind kind = kinds.get(random.nextInt(kinds.size()));
-            faults.add(draw(number, kind, times[number], settings, random));
+            Fault fault = draw(number, kind, times[number], settings, random);
+            faults.add(scenario.races() ? inRace(fault, scenario, settings) : fault);
         }
         return new FaultPlan(faults);
+    }
+
+    /**
+     * Faults in a race are short, so that operations outlast them. Only the first member loses its power, and no cut
+     * keeps it from taking over what it lost: more than that may lose votes.
+     */
+    private static Fault inRace(Fault fault, Scenario scenario, RunSettings settings) {
+        FaultKind kind = fault.kind();
+        int member = kind == FaultKind.POWER_LOSS ? 0 : fault.member();
+        int other = fault.other();
+        boolean lasts = kind == FaultKind.LEAVE || kind == FaultKind.REORDERING || kind == FaultKind.CLOCK_OFFSET;
+        if (kind == FaultKind.ONE_WAY && scenario.kinds().contains(FaultKind.POWER_LOSS)) {
+            lasts = true;
+            member = Math.max(1, member);
+            other = 1 + member % (settings.members() - 1);
+        }
+
+        long spanNanos = (fault.untilNanos() - fault.atNanos()) / (lasts ? 1 : RACE_SHORTER);
+        double amount = kind == FaultKind.DELAY ? fault.amount() / RACE_SHORTER : fault.amount();
+        return new Fault(fault.number(), kind, fault.atNanos(), fault.atNanos() + spanNanos, member, other, amount);
     }
 
     /** The same plan with only some of its faults. */

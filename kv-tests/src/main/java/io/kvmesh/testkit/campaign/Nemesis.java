@@ -66,7 +66,7 @@ final class Nemesis {
         this.newcomers = newcomers;
         this.cluster = cluster;
         this.settings = settings;
-        network = new NetworkFaults(cluster);
+        network = new NetworkFaults(cluster, settings.slowness());
         disks = new DiskFaults(cluster, settings, losses, random);
         clocks = new ClockFaults(cluster);
         operator = new Operator(cluster, losses);

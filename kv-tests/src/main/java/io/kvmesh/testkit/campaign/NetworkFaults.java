@@ -18,9 +18,14 @@ final class NetworkFaults {
     private final SimNetwork network;
     private final List<Fault> active = new ArrayList<>();
 
-    NetworkFaults(SimCluster cluster) {
+    /** What frames take more than on a good network, as long as faults may begin. */
+    private Duration slowness;
+
+    NetworkFaults(SimCluster cluster, Duration slowness) {
+        this.slowness = slowness;
         this.cluster = cluster;
         this.network = cluster.network();
+        apply();
     }
 
     boolean begin(Fault fault) {
@@ -37,6 +42,7 @@ final class NetworkFaults {
 
     void end() {
         active.clear();
+        slowness = Duration.ZERO;
         apply();
     }
 
@@ -61,7 +67,7 @@ final class NetworkFaults {
 
     private Duration delayMean() {
         long extraNanos = (long) (strongest(FaultKind.DELAY) * NANOS_PER_MILLI);
-        return LinkSettings.RELIABLE.delayMean().plusNanos(extraNanos);
+        return LinkSettings.RELIABLE.delayMean().plus(slowness).plusNanos(extraNanos);
     }
 
     private void cut(Fault fault) {

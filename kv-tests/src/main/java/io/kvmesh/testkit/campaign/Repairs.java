@@ -35,10 +35,13 @@ final class Repairs {
 
     private final SimCluster cluster;
     private final RunSettings settings;
+    private final String map;
     private final RandomSource random;
     private boolean stopped;
 
-    Repairs(SimCluster cluster, RunSettings settings, RandomSource random) {
+    /** @param map which is compared now and then */
+    Repairs(SimCluster cluster, RunSettings settings, String map, RandomSource random) {
+        this.map = map;
         this.cluster = cluster;
         this.settings = settings;
         this.random = random;
@@ -84,8 +87,8 @@ final class Repairs {
             }
             // What becomes of it does not matter here: many cannot succeed.
             var unused = all
-                    ? member.store().admin().startRepair(Callers.MAP)
-                    : member.store().admin().startRepair(Callers.MAP, partition);
+                    ? member.store().admin().startRepair(map)
+                    : member.store().admin().startRepair(map, partition);
         } catch (KvException | IllegalArgumentException | MemberCrashedError e) {
             cluster.loop().note("m" + member.index() + " does not repair: " + e.getMessage());
         }

@@ -18,6 +18,7 @@ import java.util.List;
  * @param thinkTime the mean time from the end of a caller's operation to its next one
  * @param faultTime how long faults may begin
  * @param syncTime the mean time that a healthy disk takes for a sync, during which anything else may happen
+ * @param slowness what frames take more in the mean, so that faults begin in the middle of operations
  * @param upkeep how replicas get what they missed
  */
 record RunSettings(
@@ -44,6 +45,7 @@ record RunSettings(
         Duration syncTime,
         Compaction compaction,
         Duration gcGrace,
+        Duration slowness,
         Upkeep upkeep) {
     private static final int MEMBERS_MAX = 7;
     private static final int REPLICAS_MAX = 5;
@@ -58,6 +60,9 @@ record RunSettings(
     /** So that the trees by which replicas are compared have branches. */
     private static final int KEYS_REPAIRED_FACTOR = 4;
 
+    private static final Duration RACE_TIME = Duration.ofSeconds(12);
+    private static final Duration RACE_REPAIR_TIME = Duration.ofMillis(200);
+
     RunSettings {
         levels = List.copyOf(levels);
     }
@@ -71,7 +76,44 @@ record RunSettings(
             members = Math.max(members, Math.min(MEMBERS_MAX, replicationFactor + 1 + members / 2));
         }
         RunSettings drawn = draw(random, callers, members, replicationFactor);
+        if (scenario.races()) {
+            return drawn.withRaces(random, scenario);
+        }
         return scenario.repairs() ? drawn.withRepairs(random) : drawn;
+    }
+
+    /** A small ring with three copies, and little else to do than the races. */
+    private RunSettings withRaces(RandomSource random, Scenario scenario) {
+        boolean losesPower = scenario.always().contains(FaultKind.POWER_LOSS);
+        return new RunSettings(
+                (scenario.always().contains(FaultKind.LEAVE) ? 4 : 3) + (random.chance(0.25) ? 1 : 0),
+                3,
+                1 << random.nextInt(2),
+                vnodes,
+                Math.max(memtableBytes, MEMTABLE_BYTES_REPAIRED_MAX),
+                logSegmentBytes,
+                blockBytes,
+                blockCacheBytes,
+                Math.min(valueBytesMax, VALUE_BYTES_REPAIRED_MAX),
+                losesPower ? Durability.PERIODIC : durability,
+                syncInterval,
+                operationTimeout,
+                gossipInterval,
+                List.of(ConsistencyLevel.QUORUM),
+                KEYS_MIN,
+                1,
+                Duration.ofMillis(100),
+                readShare,
+                deleteShare,
+                RACE_TIME,
+                syncTime,
+                compaction,
+                Duration.ofHours(1),
+                Duration.ofMillis(2L << random.nextInt(4)),
+                new Upkeep(
+                        random.chance(0.5),
+                        scenario.repairs() ? RACE_REPAIR_TIME : Duration.ZERO,
+                        upkeep.streamBytesPerSecond()));
     }
 
     private static RunSettings draw(RandomSource random, int callers, int members, int replicationFactor) {
@@ -103,6 +145,7 @@ record RunSettings(
                 random.chance(0.3) ? Duration.ZERO : Duration.ofNanos(SYNC_NANOS_MIN << random.nextInt(8)),
                 drawCompaction(random),
                 drawGcGrace(random, replicationFactor),
+                Duration.ZERO,
                 Upkeep.drawHints(random));
     }
 
@@ -137,6 +180,7 @@ record RunSettings(
                 syncTime,
                 compaction,
                 random.chance(0.3) ? Duration.ofHours(1) : Duration.ofSeconds(4L << random.nextInt(2)),
+                slowness,
                 Upkeep.drawRepairs(random));
     }
 

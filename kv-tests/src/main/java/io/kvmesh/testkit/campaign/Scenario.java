@@ -17,9 +17,12 @@ import java.util.stream.Stream;
  *
  * @param always what each of its runs has if it is possible
  * @param repairs whether replicas are compared meanwhile, and deletions forgotten
+ * @param races whether many callers race for few keys, among many short faults
  */
-record Scenario(String name, String description, Set<FaultKind> kinds, Set<FaultKind> always, boolean repairs) {
-    static final Scenario CALM = new Scenario("calm", "no faults", EnumSet.noneOf(FaultKind.class), Set.of(), false);
+record Scenario(
+        String name, String description, Set<FaultKind> kinds, Set<FaultKind> always, boolean repairs, boolean races) {
+    static final Scenario CALM =
+            new Scenario("calm", "no faults", EnumSet.noneOf(FaultKind.class), Set.of(), false, false);
     static final Scenario NETWORK =
             of("network", "loss, delay, reordering, duplication, cuts of every shape", Group.NETWORK);
     static final Scenario PROCESSES = of("processes", "pauses, kills, crashes inside calls, restarts", Group.PROCESS);
@@ -30,6 +33,7 @@ record Scenario(String name, String description, Set<FaultKind> kinds, Set<Fault
             "one member after the other loses its power, and with it what it had voted for",
             EnumSet.of(FaultKind.POWER_LOSS, FaultKind.POWER_LOSS_IN_CALL),
             Set.of(FaultKind.POWER_LOSS),
+            false,
             false);
     static final Scenario DISKS = of("disks", "full, failing and slow disks", Group.DISK);
     static final Scenario LOSSES = of("losses", "empty disks, damaged bits", Group.LOSS);
@@ -54,10 +58,44 @@ record Scenario(String name, String description, Set<FaultKind> kinds, Set<Fault
                     Group.MEMBERS)
             .withRepairs();
 
+    static final Scenario ATOMIC = racing(
+            "atomic",
+            "eight callers race for a key, among short cuts, pauses and kills",
+            Set.of(FaultKind.ONE_WAY),
+            FaultKind.KILL,
+            FaultKind.STOP,
+            FaultKind.PAUSE,
+            FaultKind.LOSS,
+            FaultKind.ISOLATION);
+    static final Scenario ATOMIC_POWER = racing(
+            "atomic-power",
+            "such races, while one member loses its power again and again",
+            Set.of(FaultKind.POWER_LOSS, FaultKind.ONE_WAY));
+    static final Scenario ATOMIC_MEMBERS = racing(
+            "atomic-members",
+            "such races, while members leave and come",
+            Set.of(FaultKind.LEAVE, FaultKind.ONE_WAY),
+            FaultKind.KILL,
+            FaultKind.PAUSE,
+            FaultKind.LOSS,
+            FaultKind.ISOLATION);
+    static final Scenario ATOMIC_REPAIR = racing(
+                    "atomic-repair",
+                    "such races, while replicas are compared",
+                    Set.of(FaultKind.ONE_WAY),
+                    FaultKind.KILL,
+                    FaultKind.STOP,
+                    FaultKind.LOSS,
+                    FaultKind.ISOLATION)
+            .withRepairs();
+
+    private static final List<Scenario> RACES = List.of(ATOMIC, ATOMIC_POWER, ATOMIC_MEMBERS, ATOMIC_REPAIR);
     private static final List<Scenario> WITHOUT_REPAIRS =
             List.of(CALM, NETWORK, PROCESSES, POWER, VOTES, DISKS, LOSSES, CLOCKS, EVERYTHING, TABLES, MEMBERS);
-    private static final List<Scenario> ALL =
-            Stream.concat(WITHOUT_REPAIRS.stream(), Stream.of(REPAIR)).toList();
+    private static final List<Scenario> ALL = Stream.of(WITHOUT_REPAIRS, List.of(REPAIR), RACES)
+            .flatMap(List::stream)
+            .toList();
+    private static final double RACES_SHARE = 0.2;
     private static final double REPAIRS_SHARE = 0.1;
 
     private static Scenario of(String name, String description, Group... groups) {
@@ -65,15 +103,23 @@ record Scenario(String name, String description, Set<FaultKind> kinds, Set<Fault
         Set<FaultKind> kinds = Arrays.stream(FaultKind.values())
                 .filter(kind -> wanted.contains(kind.group()))
                 .collect(Collectors.toCollection(() -> EnumSet.noneOf(FaultKind.class)));
-        return new Scenario(name, description, kinds, Set.of(), false);
+        return new Scenario(name, description, kinds, Set.of(), false, false);
+    }
+
+    private static Scenario racing(String name, String description, Set<FaultKind> always, FaultKind... others) {
+        Set<FaultKind> kinds =
+                EnumSet.of(FaultKind.DELAY, FaultKind.REORDERING, FaultKind.DUPLICATION, FaultKind.CLOCK_OFFSET);
+        kinds.addAll(always);
+        kinds.addAll(List.of(others));
+        return new Scenario(name, description, kinds, always, false, true);
     }
 
     private Scenario alwaysWith(FaultKind kind) {
-        return new Scenario(name, description, kinds, Set.of(kind), repairs);
+        return new Scenario(name, description, kinds, Set.of(kind), repairs, races);
     }
 
     private Scenario withRepairs() {
-        return new Scenario(name, description, kinds, always, true);
+        return new Scenario(name, description, kinds, always, true, races);
     }
 
     static List<Scenario> all() {
@@ -83,6 +129,9 @@ record Scenario(String name, String description, Set<FaultKind> kinds, Set<Fault
     /** The one of a seed for which none is given. */
     static Scenario draw(RandomSource random) {
         Scenario drawn = WITHOUT_REPAIRS.get(random.nextInt(WITHOUT_REPAIRS.size()));
-        return random.chance(REPAIRS_SHARE) ? REPAIR : drawn;
+        if (random.chance(REPAIRS_SHARE)) {
+            return REPAIR;
+        }
+        return random.chance(RACES_SHARE) ? RACES.get(random.nextInt(RACES.size())) : drawn;
     }
 }

@@ -171,8 +171,10 @@ final class SeedRun {
                 IntStream.range(0, settings.keys()).mapToObj(Callers::key).toList();
         Callers load = new Callers(cluster, settings, plan.changesRing(), random.split());
         Nemesis faults = new Nemesis(cluster, settings, plan, newcomers, random.split());
-        Repairs repairs = new Repairs(cluster, settings, random.split());
-        AtomicCallers changes = new AtomicCallers(cluster, !plan.has(FaultKind.CLOCK_JUMP), random.split());
+        Repairs repairs =
+                new Repairs(cluster, settings, scenario.races() ? AtomicCallers.MAP : Callers.MAP, random.split());
+        AtomicCallers changes =
+                new AtomicCallers(cluster, scenario.races(), !plan.has(FaultKind.CLOCK_JUMP), random.split());
         callers = load;
         nemesis = faults;
         MissedWrites hints = new MissedWrites(cluster, plan, settings);
@@ -208,7 +210,7 @@ final class SeedRun {
         boolean isRestored = settings.replicas() > 1
                 && plan.hasOnly(Scenario.VOTES.kinds())
                 && faults.losses().areApart(CATCH_UP_LIMIT.toNanos());
-        if (!faults.losses().isAny() || isRestored) {
+        if (!faults.losses().isAny() || isRestored || scenario.races()) {
             brokenPromises.addAll(changes.judge(faults.clockSpreadNanos()));
         }
         EndState end = end(faults, keys, whole);

@@ -42,7 +42,7 @@ record SimulateOptions(
 
     static String usage() {
         String scenarios = Scenario.all().stream()
-                .map(scenario -> String.format("    %-12s %s%n", scenario.name(), scenario.description()))
+                .map(scenario -> String.format("    %-15s %s%n", scenario.name(), scenario.description()))
                 .collect(Collectors.joining());
         return """
             usage: simulate [options]
