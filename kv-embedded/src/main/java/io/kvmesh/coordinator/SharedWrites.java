@@ -5,9 +5,9 @@ import io.kvmesh.model.Key;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.Version;
 import io.kvmesh.replica.Vote;
+import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
-import io.kvmesh.runtime.SingleTask;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -37,7 +37,7 @@ final class SharedWrites {
     private static final int LOOKS_PER_TIMEOUT = 16;
 
     private final Map<Place, Queue> queues = new LinkedHashMap<>();
-    private final SingleTask look;
+    private final Job look;
     private final long lookNanos;
 
     /** Writes with the same place can share a round. */
@@ -66,8 +66,8 @@ final class SharedWrites {
     }
 
     SharedWrites(Scheduler scheduler, long operationTimeoutNanos) {
-        this.look = new SingleTask(scheduler, Lane.CONTROL, this::releaseOverdue);
         this.lookNanos = operationTimeoutNanos / LOOKS_PER_TIMEOUT;
+        this.look = scheduler.job(Lane.CONTROL, "releasing writes that wait", lookNanos, this::releaseOverdue);
     }
 
     /** Whether a write is to be sent now. If not, it ends with a write that stands for it. */
@@ -85,7 +85,7 @@ final class SharedWrites {
             next = queue.waiting.size() < WAITING_MAX ? null : queue.advance(Vote.NOTHING);
         }
         if (next == null) {
-            look.schedule(lookNanos);
+            look.runAfter(lookNanos);
         } else {
             next.run();
         }
@@ -128,7 +128,7 @@ final class SharedWrites {
         next.run();
     }
 
-    private void releaseOverdue() {
+    private long releaseOverdue() {
         List<Runnable> next = new ArrayList<>();
         synchronized (this) {
             for (Queue queue : queues.values()) {
@@ -136,10 +136,11 @@ final class SharedWrites {
                     next.add(queue.advance(Vote.NOTHING));
                 } else if (!queue.waiting.isEmpty()) {
                     queue.overdue = true;
-                    look.schedule(lookNanos);
+                    look.runAfter(lookNanos);
                 }
             }
         }
         next.forEach(Runnable::run);
+        return Job.WHEN_ASKED;
     }
 }

@@ -20,9 +20,9 @@ import io.kvmesh.replica.RingFence.Verdict;
 import io.kvmesh.replica.Settler;
 import io.kvmesh.replica.Vote;
 import io.kvmesh.runtime.Clock;
+import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
-import io.kvmesh.runtime.SingleTask;
 import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.transport.Messenger;
 import io.kvmesh.transport.Verb;
@@ -61,7 +61,7 @@ final class HintDispatcher implements HintReplay.Replays {
     private final long windowMicros;
     private final HintBook book;
     private final Throttle throttle;
-    private final SingleTask looks;
+    private final Job looks;
     private final TreeMap<NodeId, HintReplay> replays = new TreeMap<>();
     private boolean closed;
 
@@ -89,12 +89,12 @@ final class HintDispatcher implements HintReplay.Replays {
         this.windowMicros = windowMicros;
         this.book = book;
         throttle = new Throttle(clock, limits.replayBytesPerSecond());
-        looks = new SingleTask(scheduler, Lane.HINT, this::look);
+        looks = scheduler.job(Lane.HINT, "replaying hints", LOOK_NANOS, this::look);
     }
 
     /** Begins to look. Not before the view knows the ring: a target that it lacks would count as gone from it. */
     void start() {
-        look();
+        looks.runSoon();
     }
 
     /** What is under way has no effect any more. */
@@ -102,16 +102,12 @@ final class HintDispatcher implements HintReplay.Replays {
         closed = true;
     }
 
-    private void look() {
+    private long look() {
         if (closed) {
-            return;
+            return Job.WHEN_ASKED;
         }
-        try {
-            lookAtAll();
-        } finally {
-            // Whatever fails in one look, nobody would get the rest of its hints without a further one.
-            looks.schedule(LOOK_NANOS);
-        }
+        lookAtAll();
+        return LOOK_NANOS;
     }
 
     private void lookAtAll() {

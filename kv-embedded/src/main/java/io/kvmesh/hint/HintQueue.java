@@ -2,11 +2,13 @@ package io.kvmesh.hint;
 
 import io.kvmesh.metadata.Hint;
 import io.kvmesh.metadata.HintStoreException;
+import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -20,12 +22,14 @@ import org.slf4j.LoggerFactory;
 final class HintQueue {
     private static final Logger LOG = LoggerFactory.getLogger(HintQueue.class);
 
-    private final Scheduler scheduler;
+    private static final long RESTART_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+
+    private final Job writing;
     private final HintLimits limits;
     private final HintCounters counters;
     private final ArrayDeque<Waiting> waiting = new ArrayDeque<>();
     private long waitingBytes;
-    private boolean drainIsDue;
+
     private @Nullable HintBook book;
     /** Why no hint is taken any more. */
     private @Nullable String shut;
@@ -33,7 +37,7 @@ final class HintQueue {
     private record Waiting(Hint hint, HintListener listener) {}
 
     HintQueue(Scheduler scheduler, HintLimits limits, HintCounters counters) {
-        this.scheduler = scheduler;
+        this.writing = scheduler.job(Lane.HINT, "keeping hints", RESTART_NANOS, this::drain);
         this.limits = limits;
         this.counters = counters;
     }
@@ -82,11 +86,10 @@ final class HintQueue {
     }
 
     /** Writes down what waits. Called on the hint lane. */
-    void drain() {
+    long drain() {
         List<Waiting> batch;
         HintBook to;
         synchronized (this) {
-            drainIsDue = false;
             to = book;
             batch = to == null ? List.of() : takeAll(limits.batchMax());
             drainLater();
@@ -94,6 +97,7 @@ final class HintQueue {
         if (to != null && !batch.isEmpty()) {
             write(batch, to);
         }
+        return Job.WHEN_ASKED;
     }
 
     private void write(List<Waiting> batch, HintBook to) {
@@ -130,10 +134,8 @@ final class HintQueue {
     }
 
     private void drainLater() {
-        if (!drainIsDue && book != null && !waiting.isEmpty()) {
-            drainIsDue = true;
-            // A delayed task is late rather than lost when the lane is full.
-            scheduler.schedule(Lane.HINT, 0, this::drain);
+        if (book != null && !waiting.isEmpty()) {
+            writing.runSoon();
         }
     }
 

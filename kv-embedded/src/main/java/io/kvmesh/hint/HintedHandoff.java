@@ -21,6 +21,7 @@ import io.kvmesh.replica.Settler;
 import io.kvmesh.replica.Vote;
 import io.kvmesh.ring.Ring;
 import io.kvmesh.runtime.Clock;
+import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
 import io.kvmesh.runtime.Signal;
@@ -130,7 +131,9 @@ public final class HintedHandoff {
      */
     public void start(Settler settler) {
         if (isOn()) {
-            scheduler.schedule(Lane.HINT, 0, () -> open(settler));
+            scheduler
+                    .job(Lane.HINT, "opening the hint store", OPEN_AGAIN_NANOS, () -> open(settler))
+                    .runSoon();
         }
     }
 
@@ -294,9 +297,9 @@ public final class HintedHandoff {
         return closed;
     }
 
-    private void open(Settler settler) {
+    private long open(Settler settler) {
         if (closing) {
-            return;
+            return Job.WHEN_ASKED;
         }
         HintBook opened;
         try {
@@ -305,8 +308,7 @@ public final class HintedHandoff {
             LOG.warn("Hints cannot be kept; it is tried again", e);
             problem = "no hints are kept for members that are down: " + e.getMessage();
             queue.shut(String.valueOf(e.getMessage()));
-            scheduler.schedule(Lane.HINT, OPEN_AGAIN_NANOS, () -> open(settler));
-            return;
+            return OPEN_AGAIN_NANOS;
         }
         problem = null;
         book = opened;
@@ -315,6 +317,7 @@ public final class HintedHandoff {
                 self, engine, messenger, view, replica, clock, scheduler, settler, limits, windowMicros, opened);
         dispatcher = started;
         started.start();
+        return Job.WHEN_ASKED;
     }
 
     private void closeOnLane() {

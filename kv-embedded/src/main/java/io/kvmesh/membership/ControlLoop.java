@@ -4,8 +4,8 @@ import io.kvmesh.metadata.NodeStore;
 import io.kvmesh.metadata.NodeStore.KnownPeer;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
+import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
-import io.kvmesh.runtime.SingleTask;
 import io.kvmesh.transport.PeerAddress;
 import io.kvmesh.transport.PeerId;
 import java.util.List;
@@ -33,8 +33,9 @@ final class ControlLoop {
     private final RingControl ring;
     private final Supplier<RingEpoch> streamed;
     private final BooleanSupplier stopped;
-    private final SingleTask rounds;
-    private final SingleTask ticks;
+    private final Job rounds;
+    private final Job ticks;
+    private final long tickNanos;
     /** A view that an error has kept from being published. */
     private @Nullable ClusterView unpublished;
     /** What others were told last of this member's own properties. */
@@ -65,8 +66,10 @@ final class ControlLoop {
         this.connector = new Connector(seams, roster, seeds);
         this.keeper = new PeerKeeper(roster.table(), roster.departures(), records);
         this.ring = new RingControl(seams, roster, records, vote, seeds);
-        this.rounds = new SingleTask(seams.scheduler(), Lane.CONTROL, this::round);
-        this.ticks = new SingleTask(seams.scheduler(), Lane.CONTROL, this::tick);
+        long intervalNanos = seams.config().gossipIntervalNanos();
+        this.tickNanos = intervalNanos / FailureDetector.TICKS_PER_INTERVAL;
+        this.rounds = seams.scheduler().job(Lane.CONTROL, "gossiping", intervalNanos, this::round);
+        this.ticks = seams.scheduler().job(Lane.CONTROL, "looking for dead members", tickNanos, this::tick);
     }
 
     void start(List<KnownPeer> rememberedPeers, SavedRing saved, @Nullable NodeStore store) {
@@ -79,9 +82,8 @@ final class ControlLoop {
         connector.connectToSeeds();
         ring.onNews();
         publishChanges();
-        long intervalNanos = seams.config().gossipIntervalNanos();
-        ticks.schedule(intervalNanos / FailureDetector.TICKS_PER_INTERVAL);
-        rounds.schedule(seams.random().nextLong(intervalNanos));
+        ticks.runAfter(tickNanos);
+        rounds.runAfter(seams.random().nextLong(seams.config().gossipIntervalNanos()));
     }
 
     /**
@@ -165,39 +167,31 @@ final class ControlLoop {
         publishChanges();
     }
 
-    private void round() {
+    private long round() {
         if (stopped.getAsBoolean()) {
-            return;
+            return Job.WHEN_ASKED;
         }
-        try {
-            catchUp();
-            gossiper.round();
-            roster.catchUp();
-            roster.forgetDeparted();
-            connector.round();
-            keeper.flush();
-            ring.keeper().catchUp(streamed.get());
-            ring.round();
-            publishChanges();
-        } finally {
-            // Whatever fails in one round, a member that has no further one would answer others and tell them nothing.
-            double jitter = 1 + JITTER * (2 * seams.random().nextDouble() - 1);
-            rounds.schedule((long) (seams.config().gossipIntervalNanos() * jitter));
-        }
+        catchUp();
+        gossiper.round();
+        roster.catchUp();
+        roster.forgetDeparted();
+        connector.round();
+        keeper.flush();
+        ring.keeper().catchUp(streamed.get());
+        ring.round();
+        publishChanges();
+        double jitter = 1 + JITTER * (2 * seams.random().nextDouble() - 1);
+        return (long) (seams.config().gossipIntervalNanos() * jitter);
     }
 
-    private void tick() {
+    private long tick() {
         if (stopped.getAsBoolean()) {
-            return;
+            return Job.WHEN_ASKED;
         }
-        try {
-            catchUp();
-            lookForFailures();
-            publishChanges();
-        } finally {
-            // A member without a further one would take dead members for living ones.
-            ticks.schedule(seams.config().gossipIntervalNanos() / FailureDetector.TICKS_PER_INTERVAL);
-        }
+        catchUp();
+        lookForFailures();
+        publishChanges();
+        return tickNanos;
     }
 
     private void lookForFailures() {

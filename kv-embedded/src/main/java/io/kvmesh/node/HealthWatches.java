@@ -3,9 +3,9 @@ package io.kvmesh.node;
 import io.kvmesh.api.Health;
 import io.kvmesh.api.OverloadedException;
 import io.kvmesh.api.Watch;
+import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
-import io.kvmesh.runtime.SingleTask;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Consumer;
@@ -28,13 +28,13 @@ final class HealthWatches {
     private final Scheduler scheduler;
     private final long intervalNanos;
     private final List<Listener> listeners = new ArrayList<>();
-    private final SingleTask looks;
+    private final Job looks;
 
     HealthWatches(Supplier<Health> health, Scheduler scheduler, long intervalNanos) {
         this.health = health;
         this.scheduler = scheduler;
         this.intervalNanos = intervalNanos;
-        this.looks = new SingleTask(scheduler, Lane.CONTROL, this::look);
+        this.looks = scheduler.job(Lane.CONTROL, "telling of the health", intervalNanos, this::look);
     }
 
     /** Adds a listener, which is told the present health first. */
@@ -46,7 +46,7 @@ final class HealthWatches {
             }
             listeners.add(listener);
         }
-        scheduler.schedule(Lane.CONTROL, 0, this::look);
+        looks.runSoon();
         return () -> remove(listener);
     }
 
@@ -55,19 +55,19 @@ final class HealthWatches {
         listeners.remove(listener);
     }
 
-    private void look() {
+    private long look() {
         List<Listener> current;
         synchronized (this) {
             if (listeners.isEmpty()) {
-                return;
+                return Job.WHEN_ASKED;
             }
-            looks.schedule(intervalNanos);
             current = List.copyOf(listeners);
         }
         for (Listener listener : current) {
             // What a full lane refuses is told after the next look.
             scheduler.offer(Lane.CALLBACK, listener);
         }
+        return intervalNanos;
     }
 
     /** Asks for the health when it is called, so that of two calls the later one never tells what is older. */

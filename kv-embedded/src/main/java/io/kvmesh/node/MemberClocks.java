@@ -6,8 +6,8 @@ import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.HybridClock;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.runtime.Clock;
+import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
-import io.kvmesh.runtime.SingleTask;
 import io.kvmesh.transport.Messenger;
 import io.kvmesh.transport.ReplyHandler;
 import io.kvmesh.transport.Verb;
@@ -58,7 +58,7 @@ final class MemberClocks {
     private final Supplier<ClusterView> view;
     private final HybridClock stamps;
     private final long intervalNanos;
-    private final SingleTask rounds;
+    private final Job rounds;
     private final TreeMap<NodeId, Reading> readings = new TreeMap<>();
     private @Nullable NodeId lastAsked;
     private boolean closed;
@@ -75,14 +75,14 @@ final class MemberClocks {
         this.view = view;
         this.stamps = stamps;
         this.intervalNanos = interval.toNanos();
-        this.rounds = new SingleTask(environment.scheduler(), Lane.CONTROL, this::round);
+        this.rounds = environment.scheduler().job(Lane.CONTROL, "comparing clocks", intervalNanos, this::round);
         messenger.handle(
                 Verb.CLOCK,
                 (request, payload) -> request.reply(request.newReply(Long.BYTES).putLong(clock.wallMicros())));
     }
 
     void start() {
-        rounds.schedule(0);
+        rounds.runSoon();
     }
 
     synchronized void close() {
@@ -94,19 +94,18 @@ final class MemberClocks {
         return Findings.of(view.get(), spans());
     }
 
-    private void round() {
+    private long round() {
         synchronized (this) {
             if (closed) {
-                return;
+                return Job.WHEN_ASKED;
             }
         }
         try {
             ask(next());
         } catch (OverloadedException e) {
             // This member has more urgent questions; the next round asks these.
-        } finally {
-            rounds.schedule(intervalNanos);
         }
+        return intervalNanos;
     }
 
     /** Those whose turn it is, in the order of their identities. */

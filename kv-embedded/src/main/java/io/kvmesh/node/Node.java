@@ -41,7 +41,6 @@ import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.Jobs;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Signal;
-import io.kvmesh.runtime.SingleTask;
 import io.kvmesh.storage.StorageConfig;
 import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.transport.Messenger;
@@ -79,15 +78,13 @@ public final class Node implements AutoCloseable {
     private final MapRegistry maps;
     private final MapTools tools;
     private final NodeAdmin admin;
-    private final SingleTask compactions;
-    private final SingleTask agreements;
+
     private final AtomicBoolean closed = new AtomicBoolean();
 
     private Node(KvConfig config, Environment environment, StorageEngine engine, Partitioner partitioner) {
         this.environment = environment;
         this.engine = engine;
-        compactions = new SingleTask(environment.scheduler(), Lane.COMPACT, this::compact);
-        agreements = new SingleTask(environment.scheduler(), Lane.CONTROL, this::refreshMaps);
+
         Clock clock = environment.clock();
         jobs = new Jobs(environment.scheduler(), clock, environment.blocking());
         HybridClock stamps = new HybridClock(clock, engine.timestampMicrosMax());
@@ -359,9 +356,15 @@ public final class Node implements AutoCloseable {
         if (antiEntropy != null) {
             antiEntropy.start();
         }
-        compactions.schedule(COMPACTION_LOOK_NANOS);
+        environment
+                .scheduler()
+                .job(Lane.COMPACT, "looking for old tables", COMPACTION_LOOK_NANOS, this::compact)
+                .runAfter(COMPACTION_LOOK_NANOS);
         if (mesh != null) {
-            agreements.schedule(AGREEMENTS_LOOK_NANOS);
+            environment
+                    .scheduler()
+                    .job(Lane.CONTROL, "learning of maps", AGREEMENTS_LOOK_NANOS, this::refreshMaps)
+                    .runAfter(AGREEMENTS_LOOK_NANOS);
             mesh.awaitReads();
         }
         long tookMillis = (environment.clock().monotonicNanos() - startNanos) / 1_000_000;
@@ -369,26 +372,18 @@ public final class Node implements AutoCloseable {
     }
 
     /** What other members choose for maps that are open here. */
-    private void refreshMaps() {
-        if (closed.get()) {
-            return;
-        }
-        try {
+    private long refreshMaps() {
+        if (!closed.get()) {
             maps.refresh();
-        } finally {
-            agreements.schedule(AGREEMENTS_LOOK_NANOS);
         }
+        return AGREEMENTS_LOOK_NANOS;
     }
 
     /** What expires, or grows older than gc grace, makes no event of its own. */
-    private void compact() {
-        if (closed.get()) {
-            return;
-        }
-        try {
+    private long compact() {
+        if (!closed.get()) {
             engine.compact();
-        } finally {
-            compactions.schedule(COMPACTION_LOOK_NANOS);
         }
+        return COMPACTION_LOOK_NANOS;
     }
 }

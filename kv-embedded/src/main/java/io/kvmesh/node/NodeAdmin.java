@@ -185,6 +185,7 @@ final class NodeAdmin implements Admin {
         problems.addAll(damages.problems());
         problems.addAll(ofClocks);
         problems.addAll(jobs.problems());
+        engine.mergeProblem().ifPresent(problems::add);
         addMeshProblems(problems);
         Health.Status status = worst == Health.Status.OK && !problems.isEmpty() ? Health.Status.DEGRADED : worst;
         return new Health(status, problems);

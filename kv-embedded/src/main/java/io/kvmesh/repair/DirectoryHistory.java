@@ -13,9 +13,9 @@ import io.kvmesh.replica.PeerCall;
 import io.kvmesh.replica.Refusal;
 import io.kvmesh.replica.ReplyStatus;
 import io.kvmesh.runtime.Blocking;
+import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Signal;
-import io.kvmesh.runtime.SingleTask;
 import io.kvmesh.transport.Verb;
 import java.util.ArrayList;
 import java.util.List;
@@ -67,7 +67,7 @@ public final class DirectoryHistory {
     private final Rebuild rebuild;
     private final Consumer<Consumer<NodeStore>> storeAccess;
     private final Signal judged = new Signal();
-    private final SingleTask roundTask;
+    private final Job roundTask;
 
     /** The latest openings of this member's directory, the present one last. */
     private final List<Opening> openings = new ArrayList<>();
@@ -133,7 +133,7 @@ public final class DirectoryHistory {
         this.seams = seams;
         this.rebuild = rebuild;
         this.storeAccess = storeAccess;
-        this.roundTask = new SingleTask(seams.scheduler(), Lane.CONTROL, this::round);
+        this.roundTask = seams.scheduler().job(Lane.CONTROL, "telling how far the log is", ROUND_NANOS, this::round);
     }
 
     /**
@@ -201,21 +201,18 @@ public final class DirectoryHistory {
 
     /** Begins to tell the others. Once, when this member looks for them. */
     public void start() {
-        roundTask.offer();
+        roundTask.runSoon();
     }
 
-    private void round() {
+    private long round() {
         if (closed) {
-            return;
+            return Job.WHEN_ASKED;
         }
-        try {
-            if (++rounds % ROUNDS_PER_SAVE == 0) {
-                storeAccess.accept(this::save);
-            }
-            tellNews();
-        } finally {
-            roundTask.schedule(Math.max(ROUND_NANOS, told.size() * ROUND_NANOS_PER_MEMBER));
+        if (++rounds % ROUNDS_PER_SAVE == 0) {
+            storeAccess.accept(this::save);
         }
+        tellNews();
+        return Math.max(ROUND_NANOS, told.size() * ROUND_NANOS_PER_MEMBER);
     }
 
     /** Another member may have come to life: it is told at once, since this one may be waiting for its judgement. */

@@ -13,58 +13,68 @@ import org.slf4j.LoggerFactory;
  * which is not held while the work is done.
  *
  * <ol>
- *   <li>It runs when somebody asks for it, and at the time that its last run told. It may also run without either, and
- *       looks then what there is to do.
- *   <li>One run follows the other. Who asks during a run gets another one.
- *   <li>A run that throws is followed by another one after a pause, which doubles with each failure up to a minute.
- *   <li>{@link Jobs#problems()} tells of a job that fails several times in a row.
+ *   <li>It runs when somebody asks for it, and at the time that its last run told. It may also run earlier, and looks
+ *       then what there is to do.
+ *   <li>One run follows the other, and is for all who have asked before it. Who asks during a run gets another one.
+ *   <li>A run that throws is followed by another one after a pause. To plan a run takes no memory.
+ *   <li>A job that fails several times in a row has a {@link #problem()}, which the member's health shows.
  * </ol>
+ *
+ * A job that waits for other members is made by {@link Jobs}, and has a thread of its own. A job that works on the
+ * state of a lane is made by {@link Scheduler#job}, runs on that lane, and waits for nothing but the disk.
  */
 public final class Job {
     /** Told by a run after which there is nothing to do until somebody asks. */
     public static final long WHEN_ASKED = Long.MAX_VALUE;
 
-    static final long RESTART_NANOS_MIN = TimeUnit.SECONDS.toNanos(1);
-    static final long RESTART_NANOS_MAX = TimeUnit.MINUTES.toNanos(1);
     /** One failure may be of the moment. */
-    static final int FAILURES_TOLD_MIN = 3;
+    public static final int FAILURES_TOLD_MIN = 3;
+
+    /** A job that asks others pauses twice as long after each failure, up to this. */
+    private static final long RESTART_NANOS_MAX = TimeUnit.MINUTES.toNanos(1);
 
     /** Longer delays are cut to this, so that the sum with the present does not overflow. */
     private static final long DELAY_NANOS_MAX = Long.MAX_VALUE / 4;
 
     private static final Logger LOG = LoggerFactory.getLogger(Job.class);
 
-    private final Jobs jobs;
-    private final Clock clock;
+    private final Scheduler scheduler;
+    private final Lane lane;
     private final String what;
+    private final long restartNanos;
     private final Work work;
+    private final Run run = new Run();
     private final Scheduler.Timer timer;
-    private boolean running;
-    /** Whether another run is due at a time. */
-    private boolean planned;
 
-    private long dueNanos;
+    /** The delay with which the next run was planned. Read without the monitor, since each write of a store asks. */
+    private volatile long plannedNanos = WHEN_ASKED;
+
+    private boolean running;
+
+    /** Whether the time of the next run came during the present one. */
+    private boolean overdue;
+
     private int failures;
-    private @Nullable Throwable lastFailure;
+    private volatile @Nullable Throwable lastingFailure;
 
     /** What a job does when it runs. */
     @FunctionalInterface
     public interface Work {
         /**
-         * Does what there is to do. It may wait through {@link Jobs}.
+         * Does what there is to do.
          *
          * @return after how many nanoseconds it is to run again; {@link Job#WHEN_ASKED} if only when somebody asks
          */
         long run();
     }
 
-    Job(Jobs jobs, Scheduler scheduler, Clock clock, String what, Work work) {
-        this.jobs = jobs;
-        this.clock = clock;
+    Job(Scheduler scheduler, Lane lane, String what, long restartNanos, Work work) {
+        this.scheduler = scheduler;
+        this.lane = lane;
         this.what = what;
+        this.restartNanos = restartNanos;
         this.work = work;
-        // Has all the memory that a start takes: a job that fails for lack of memory starts again.
-        this.timer = scheduler.timer(Lane.JOB, new Run());
+        this.timer = scheduler.timer(lane, run);
     }
 
     /** Lets it run soon. No effect when the member stops. */
@@ -72,27 +82,48 @@ public final class Job {
         runAfter(0);
     }
 
-    /** Lets it run after a delay, unless it is to run earlier. */
-    public synchronized void runAfter(long delayNanos) {
-        long wantedNanos = clock.monotonicNanos() + Math.min(delayNanos, DELAY_NANOS_MAX);
-        if (planned && wantedNanos - dueNanos >= 0) {
-            return;
-        }
-        planned = true;
-        dueNanos = wantedNanos;
-        if (!running) {
-            startTimer();
+    /** Lets it run after a delay, unless a run is planned with a delay that is no longer. */
+    public void runAfter(long delayNanos) {
+        if (delayNanos < plannedNanos) {
+            plan(Math.max(0, delayNanos));
         }
     }
 
-    private void startTimer() {
-        timer.start(Math.max(0, dueNanos - clock.monotonicNanos()));
+    private synchronized void plan(long delayNanos) {
+        long before = plannedNanos;
+        if (delayNanos >= before) {
+            return;
+        }
+        plannedNanos = delayNanos;
+        try {
+            if (delayNanos > 0 || !isTakenByLane()) {
+                timer.start(Math.min(delayNanos, DELAY_NANOS_MAX));
+            }
+        } catch (RuntimeException | Error e) {
+            // Whoever asks next tries again, or the job would never run any more.
+            plannedNanos = before;
+            throw e;
+        }
+    }
+
+    /** Offers a run without the timer, which is faster. The lane of jobs would start a thread in the caller's time. */
+    private boolean isTakenByLane() {
+        try {
+            return lane != Lane.JOB && scheduler.offer(lane, run);
+        } catch (OutOfMemoryError e) {
+            return false;
+        }
+    }
+
+    /** Whether it runs, or is about to. */
+    public synchronized boolean isAtWork() {
+        return running || plannedNanos == 0;
     }
 
     /** What is wrong with it, in a sentence; empty if it does its work. */
-    synchronized Optional<String> problem() {
-        Throwable failure = lastFailure;
-        return failures < FAILURES_TOLD_MIN || failure == null
+    public Optional<String> problem() {
+        Throwable failure = lastingFailure;
+        return failure == null
                 ? Optional.empty()
                 : Optional.of(what + " fails again and again: "
                         + (failure instanceof KvException ? failure.getMessage() : failure));
@@ -102,14 +133,25 @@ public final class Job {
     private final class Run implements Runnable {
         @Override
         public void run() {
-            if (begins()) {
-                // If not even the failure can be dealt with.
-                long pauseNanos = RESTART_NANOS_MAX;
-                try {
-                    pauseNanos = attempt();
-                } finally {
-                    ended(pauseNanos);
-                }
+            if (!begins()) {
+                return;
+            }
+            // If not even the failure can be dealt with.
+            long pauseNanos = restartNanos;
+            try {
+                pauseNanos = work.run();
+                succeeded();
+            } catch (CancellationException e) {
+                LOG.debug("{} ends with the member", what);
+            } catch (KvException e) {
+                pauseNanos = failed(e);
+                LOG.warn("{} failed, and is tried again after {} ms", what, pauseNanos / 1_000_000, e);
+            } catch (Throwable e) {
+                pauseNanos = failed(e);
+                // The lane reports it.
+                throw e;
+            } finally {
+                ended(pauseNanos);
             }
         }
 
@@ -120,57 +162,30 @@ public final class Job {
     }
 
     private synchronized boolean begins() {
-        if (running || !jobs.begin()) {
+        if (plannedNanos == WHEN_ASKED) {
             return false;
         }
+        plannedNanos = WHEN_ASKED;
+        overdue = running;
         running = true;
-        planned = false;
-        return true;
-    }
-
-    /** After how long it is to run again. What is no {@code KvException} goes on to the lane, which reports it. */
-    private long attempt() {
-        try {
-            long pauseNanos = work.run();
-            succeeded();
-            return pauseNanos;
-        } catch (CancellationException e) {
-            LOG.debug("{} ends with the member", what);
-            return RESTART_NANOS_MIN;
-        } catch (KvException e) {
-            long pauseNanos = failed(e);
-            LOG.warn("{} failed, and is tried again after {} ms", what, pauseNanos / 1_000_000, e);
-            return pauseNanos;
-        } catch (Throwable e) {
-            runAfter(failed(e));
-            throw e;
-        }
+        return !overdue;
     }
 
     private synchronized void succeeded() {
         failures = 0;
-        lastFailure = null;
+        lastingFailure = null;
     }
 
     /** How long it pauses. */
     private synchronized long failed(Throwable failure) {
-        long pauseNanos = RESTART_NANOS_MIN << Math.min(failures, 6);
+        long doubledNanos = Math.min(restartNanos << Math.min(failures, 6), RESTART_NANOS_MAX);
         failures++;
-        lastFailure = failure;
-        return Math.min(pauseNanos, RESTART_NANOS_MAX);
+        lastingFailure = failures < FAILURES_TOLD_MIN ? null : failure;
+        return lane == Lane.JOB ? doubledNanos : restartNanos;
     }
 
     private synchronized void ended(long pauseNanos) {
-        try {
-            if (pauseNanos != WHEN_ASKED) {
-                runAfter(pauseNanos);
-            }
-            running = false;
-            if (planned) {
-                startTimer();
-            }
-        } finally {
-            jobs.end();
-        }
+        running = false;
+        runAfter(overdue ? 0 : pauseNanos);
     }
 }

@@ -7,8 +7,8 @@ import java.util.concurrent.CancellationException;
 import java.util.concurrent.TimeUnit;
 
 /**
- * The jobs of one member, and the way in which their code waits. Guarded by its own monitor, which is not held while
- * anybody waits.
+ * The jobs of one member that wait for others, and the way in which their code waits. Guarded by its own monitor, which
+ * is not held while anybody waits.
  *
  * <p>The code of a job is straight-line code: it asks, waits here for the answer, and goes on. When the member stops,
  * each wait ends with a {@link CancellationException}. That is no {@code KvException}, so that nobody takes it for an
@@ -21,12 +21,15 @@ public final class Jobs implements AutoCloseable {
     /** After so long whoever was to give an answer has failed, and the job begins anew. */
     private static final long WAIT_NANOS_MAX = TimeUnit.MINUTES.toNanos(10);
 
+    private static final long RESTART_NANOS = TimeUnit.SECONDS.toNanos(1);
+
     private final Scheduler scheduler;
     private final Clock clock;
     private final Blocking blocking;
-    private final List<Job> jobs = new ArrayList<>();
+
     private final List<Signal> awaited = new ArrayList<>();
     private final Signal ended = new Signal();
+    private int added;
     private int running;
     private boolean closed;
 
@@ -41,14 +44,19 @@ public final class Jobs implements AutoCloseable {
      *
      * @param what goes before "fails" in the health of the member: "comparing replicas"
      */
-    public Job add(String what, Job.Work work) {
-        Job job = new Job(this, scheduler, clock, what, work);
-        synchronized (this) {
-            // With a thread for each, no job waits for another one to end.
-            Invariants.check(jobs.size() < LaneLimits.JOB_THREADS, "there are more jobs than threads for them");
-            jobs.add(job);
-        }
-        return job;
+    public synchronized Job add(String what, Job.Work work) {
+        // With a thread for each, no job waits for another one to end.
+        Invariants.check(added++ < LaneLimits.JOB_THREADS, "there are more jobs than threads for them");
+        return scheduler.job(Lane.JOB, what, RESTART_NANOS, () -> {
+            if (!begin()) {
+                return Job.WHEN_ASKED;
+            }
+            try {
+                return work.run();
+            } finally {
+                end();
+            }
+        });
     }
 
     /**
@@ -103,13 +111,13 @@ public final class Jobs implements AutoCloseable {
         }
     }
 
-    /** The jobs that fail again and again, a sentence for each. */
+    /** The jobs of the member that fail again and again, on whichever lane: a sentence for each. */
     public List<String> problems() {
-        List<Job> all;
-        synchronized (this) {
-            all = List.copyOf(jobs);
+        List<String> problems = new ArrayList<>(0);
+        for (Job job : scheduler.jobs()) {
+            job.problem().ifPresent(problems::add);
         }
-        return all.stream().flatMap(job -> job.problem().stream()).toList();
+        return problems;
     }
 
     /** Ends what runs where it waits, and starts nothing any more. Returns when nothing runs, within a bound. */
@@ -128,19 +136,15 @@ public final class Jobs implements AutoCloseable {
     }
 
     /** A run of a job begins, unless the member stops. */
-    synchronized boolean begin() {
+    private synchronized boolean begin() {
         running += closed ? 0 : 1;
         return !closed;
     }
 
-    synchronized void end() {
+    private synchronized void end() {
         running--;
         if (closed && running == 0) {
             ended.fire();
         }
-    }
-
-    synchronized boolean isClosed() {
-        return closed;
     }
 }

@@ -1,5 +1,7 @@
 package io.kvmesh.runtime;
 
+import java.util.List;
+
 /**
  * Runs tasks on the lanes of one member, now or later. Safe for any thread.
  *
@@ -29,6 +31,21 @@ public interface Scheduler extends AutoCloseable {
      */
     default Timer timer(Lane lane, Runnable task) {
         return delayNanos -> schedule(lane, delayNanos, task);
+    }
+
+    /**
+     * Makes a job that runs on a lane when it is asked to. Make few, as of timers.
+     *
+     * @param what goes before "fails" in the health of the member: "merging tables"
+     * @param restartNanos the pause after a run that has thrown
+     */
+    default Job job(Lane lane, String what, long restartNanos, Job.Work work) {
+        return new Job(this, lane, what, restartNanos, work);
+    }
+
+    /** The jobs that were made here, if this scheduler is that of a whole member. */
+    default List<Job> jobs() {
+        return List.of();
     }
 
     /**

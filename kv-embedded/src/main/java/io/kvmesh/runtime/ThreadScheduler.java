@@ -1,10 +1,13 @@
 package io.kvmesh.runtime;
 
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.EnumMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Timer;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.slf4j.Logger;
@@ -27,6 +30,7 @@ public final class ThreadScheduler implements Scheduler {
     private static final Logger LOG = LoggerFactory.getLogger(ThreadScheduler.class);
 
     private final Map<Lane, LaneWorkers> lanes = new EnumMap<>(Lane.class);
+    private final List<Job> jobs = new CopyOnWriteArrayList<>();
     private final DelayedTasks delayed;
     private final AtomicBoolean relieving = new AtomicBoolean();
     private final long closeWaitNanos;
@@ -100,6 +104,18 @@ public final class ThreadScheduler implements Scheduler {
             throw new IllegalArgumentException("delay of " + delayNanos + " ns must not be negative");
         }
         return delayed.add(lane, delayNanos, task);
+    }
+
+    @Override
+    public Job job(Lane lane, String what, long restartNanos, Job.Work work) {
+        Job job = Scheduler.super.job(lane, what, restartNanos, work);
+        jobs.add(job);
+        return job;
+    }
+
+    @Override
+    public List<Job> jobs() {
+        return Collections.unmodifiableList(jobs);
     }
 
     @Override

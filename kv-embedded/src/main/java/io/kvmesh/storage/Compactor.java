@@ -2,12 +2,13 @@ package io.kvmesh.storage;
 
 import io.kvmesh.api.CorruptDataException;
 import io.kvmesh.api.StoreClosedException;
+import io.kvmesh.api.StoreException;
 import io.kvmesh.model.KeySpan;
 import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.FileSystem;
+import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
-import io.kvmesh.runtime.SingleTask;
 import io.kvmesh.storage.compaction.CompactionPick;
 import io.kvmesh.storage.compaction.CompactionPicker;
 import io.kvmesh.storage.compaction.PurgeLimits;
@@ -26,6 +27,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
@@ -56,7 +58,7 @@ final class Compactor {
     private final FileSystem files;
     private final Clock clock;
     private volatile LongSupplier pastMicros;
-    private final Scheduler scheduler;
+
     private final StorageConfig config;
     private final TableFiles tableFiles;
     private final Quarantine quarantine;
@@ -67,9 +69,12 @@ final class Compactor {
     private final ReentrantLock appendLock;
     private final CompactionCounts counts = new CompactionCounts();
     private final CompactionPressure pressure = new CompactionPressure();
-    private final SingleTask beginning;
-    /** One for all that failed or did not fit, which may be asked again often before it is time. */
-    private final SingleTask retry;
+    private final List<Merger> mergers = new ArrayList<>();
+
+    /** How many merges have failed since one came to its end. */
+    private final AtomicInteger failures = new AtomicInteger();
+
+    private volatile @Nullable Throwable lastFailure;
 
     /** Merged tables whose files could not be deleted yet. */
     private final Set<Long> undeleted = new ConcurrentSkipListSet<>();
@@ -102,9 +107,7 @@ final class Compactor {
         this.files = files;
         this.clock = clock;
         this.pastMicros = clock::wallMicros;
-        this.scheduler = scheduler;
-        this.beginning = new SingleTask(scheduler, Lane.COMPACT, this::begin);
-        this.retry = new SingleTask(scheduler, Lane.COMPACT, this::schedule);
+
         this.config = config;
         this.tableFiles = TableFiles.in(config.directory());
         this.quarantine = new Quarantine(files, config.directory());
@@ -113,14 +116,17 @@ final class Compactor {
         this.maps = maps;
         this.latch = latch;
         this.appendLock = appendLock;
+        for (int i = 0; i < CompactionLimits.AT_ONCE; i++) {
+            mergers.add(new Merger(scheduler));
+        }
     }
 
     /** A merge and the lock that its steps and its end take. */
     static final class Running {
         final CompactionJob job;
         final ReentrantLock lock = new ReentrantLock();
-        /** Guarded by the lock, as what follows. */
-        boolean ended;
+        /** Written under the lock, as what follows. */
+        volatile boolean ended;
         /** Whether the manifest may name the outputs. */
         boolean named;
         /** What the manifest has in the place of the inputs, and readers have not yet. */
@@ -169,86 +175,101 @@ final class Compactor {
             overlap = Math.max(overlap, pickerOf(map).overlap(factsOf(map)));
         }
         pressure.overlappingTables(overlap);
-        if (!closing) {
-            beginning.offer();
+        for (Merger merger : mergers) {
+            if (merger.merge == null && !closing) {
+                merger.job.runSoon();
+            }
         }
     }
 
-    private void offer(long delayNanos, Runnable task) {
-        if (delayNanos > 0 || !scheduler.offer(Lane.COMPACT, task)) {
-            scheduler.schedule(Lane.COMPACT, delayNanos, task);
-        }
+    /** Why merges do not come to their end; empty if they do. */
+    Optional<String> problem() {
+        return failures.get() < Job.FAILURES_TOLD_MIN
+                ? Optional.empty()
+                : Optional.of("merges of tables fail again and again: " + lastFailure);
     }
 
-    private void begin() {
-        if (closing || latch.isClosed()) {
-            return;
+    /** Does one merge after the other, a step in each run of its job. */
+    private final class Merger {
+        final Job job;
+        volatile @Nullable Running merge;
+
+        Merger(Scheduler scheduler) {
+            job = scheduler.job(Lane.COMPACT, "merging tables", RETRY_NANOS, this::run);
         }
-        List<Running> begun = new ArrayList<>(CompactionLimits.AT_ONCE);
-        try {
-            // Those that an error has kept from their end.
-            present().stream().filter(merge -> merge.stated != null).forEach(this::step);
+
+        private long run() {
+            Running current = merge;
+            try {
+                return current == null ? choose() : step(current);
+            } catch (IOException | RuntimeException e) {
+                if (closing || latch.isClosed()) {
+                    return Job.WHEN_ASKED;
+                }
+                String what = current == null ? "choosing what to merge" : "merging " + nameOf(current);
+                counts.failed.increment();
+                blockedReason = what + " failed: " + e;
+                throw new StoreException(what + " failed: " + e, e);
+            } finally {
+                if (current != null && current.ended) {
+                    merge = null;
+                }
+            }
+        }
+
+        private long choose() throws IOException {
+            if (closing || latch.isClosed()) {
+                return Job.WHEN_ASKED;
+            }
+            for (Running other : present()) {
+                if (other.stated != null) {
+                    // An error has kept it from its end.
+                    step(other);
+                }
+            }
             synchronized (monitor) {
                 blockedReason = null;
                 for (MapStore map : maps.all()) {
-                    beginIn(map, begun);
+                    merge = running.size() < CompactionLimits.AT_ONCE ? beginIn(map) : null;
+                    if (merge != null) {
+                        return 0;
+                    }
                 }
             }
-        } catch (IOException e) {
-            retryLater("choosing what to merge", e);
-        } catch (Error e) {
-            retry.schedule(RETRY_NANOS);
-            begun.forEach(each -> giveUp(each, e));
-            throw e;
-        }
-        for (Running each : begun) {
-            stepLater(each, 0);
+            return blockedReason == null ? Job.WHEN_ASKED : RETRY_NANOS;
         }
     }
 
-    private void stepLater(Running merge, long delayNanos) {
-        try {
-            offer(delayNanos, () -> step(merge));
-        } catch (Error e) {
-            retry.schedule(RETRY_NANOS);
-            giveUp(merge, e);
-            throw e;
+    /** The next merge of a map; null if none is due, or has room. The caller holds the monitor. */
+    private @Nullable Running beginIn(MapStore map) throws IOException {
+        Map<Long, TableReader> free = new HashMap<>();
+        List<TableFacts> facts = new ArrayList<>();
+        for (TableReader table : map.view().tables()) {
+            facts.add(factsOf(table));
+            if (!table.isDamaged() && !busy.contains(table.tableId())) {
+                free.put(table.tableId(), table);
+            }
         }
-    }
-
-    private void beginIn(MapStore map, List<Running> begun) throws IOException {
-        while (running.size() < CompactionLimits.AT_ONCE) {
-            Map<Long, TableReader> free = new HashMap<>();
-            List<TableFacts> facts = new ArrayList<>();
-            for (TableReader table : map.view().tables()) {
-                facts.add(factsOf(table));
-                if (!table.isDamaged() && !busy.contains(table.tableId())) {
-                    free.put(table.tableId(), table);
-                }
-            }
-            List<TableReader> cleared =
-                    free.values().stream().filter(map.cleared()::hidesAll).toList();
-            if (!cleared.isEmpty()) {
-                CompactionPick all = new CompactionPick(
-                        CompactionPick.Reason.CLEARED,
-                        cleared.stream().map(TableReader::tableId).toList());
-                begun.add(begin(map, all, cleared, config.partitions(), DroppedPartitions.NONE));
-                continue;
-            }
-            CompactionPicker picker = pickerOf(map);
-            Optional<CompactionPick> pick =
-                    picker.pick(facts, free::containsKey, this::isRewritable, limitsOf(map), pastMicros.getAsLong());
-            if (pick.isEmpty()) {
-                return;
-            }
-            List<TableReader> inputs =
-                    pick.get().tableIds().stream().map(free::get).toList();
-            // Dropping writes nothing, and gives back the space that a full disk is short of.
-            if (!CompactionJob.dropsUnread(map, pick.get(), inputs) && !fits(inputs)) {
-                return;
-            }
-            begun.add(begin(map, pick.get(), inputs, picker));
+        List<TableReader> cleared =
+                free.values().stream().filter(map.cleared()::hidesAll).toList();
+        if (!cleared.isEmpty()) {
+            CompactionPick all = new CompactionPick(
+                    CompactionPick.Reason.CLEARED,
+                    cleared.stream().map(TableReader::tableId).toList());
+            return begin(map, all, cleared, config.partitions(), DroppedPartitions.NONE);
         }
+        CompactionPicker picker = pickerOf(map);
+        Optional<CompactionPick> pick =
+                picker.pick(facts, free::containsKey, this::isRewritable, limitsOf(map), pastMicros.getAsLong());
+        if (pick.isEmpty()) {
+            return null;
+        }
+        List<TableReader> inputs = pick.get().tableIds().stream().map(free::get).toList();
+        // Dropping writes nothing, and gives back the space that a full disk is short of.
+        if (!CompactionJob.dropsUnread(map, pick.get(), inputs) && !fits(inputs)) {
+            return null;
+        }
+        return begin(map, pick.get(), inputs, picker);
     }
 
     private Running begin(MapStore map, CompactionPick pick, List<TableReader> inputs, CompactionPicker picker) {
@@ -296,7 +317,6 @@ final class Compactor {
         if (bytes + reserveBytes > usableBytes) {
             blockedReason = "merging tables of " + bytes + " bytes needs as much free space again and " + reserveBytes
                     + " for writes, but only " + usableBytes + " are left";
-            retry.schedule(RETRY_NANOS);
             return false;
         }
         return true;
@@ -332,39 +352,33 @@ final class Compactor {
                 properties.expiryMicrosMax());
     }
 
-    private void step(Running merge) {
+    /** Brings a merge on, or to its end. Tells how long to pause then. */
+    private long step(Running merge) throws IOException {
         merge.lock.lock();
         try {
             if (merge.ended) {
-                return;
+                return 0;
             }
-            if (closing || latch.isClosed()) {
-                end(merge, new IOException("the store is being closed"));
-                return;
-            }
-            if (merge.stated != null) {
-                end(merge, null);
-                return;
+            if (closing || latch.isClosed() || merge.stated != null) {
+                end(merge, new IOException("the store takes no writes"));
+                return 0;
             }
             long beganNanos = clock.monotonicNanos();
             long bytes = merge.job.step(Math.min(STEP_BYTES_MAX, config.memtableBytes()));
             if (bytes > 0) {
-                stepLater(merge, pauseNanos(bytes, clock.monotonicNanos() - beganNanos));
-                return;
+                return pauseNanos(bytes, clock.monotonicNanos() - beganNanos);
             }
             replace(merge);
             end(merge, null);
+            return 0;
         } catch (CorruptDataException e) {
             // The table is marked, so that the same is not tried again.
             LOG.warn("Merging {} met damage", nameOf(merge), e);
             end(merge, e);
-        } catch (IOException | RuntimeException e) {
-            end(merge, e);
-            if (!latch.isClosed()) {
-                retryLater("merging " + nameOf(merge), e);
-            }
-        } catch (Error e) {
-            retry.schedule(RETRY_NANOS);
+            return 0;
+        } catch (Throwable e) {
+            lastFailure = e;
+            failures.incrementAndGet();
             end(merge, e);
             throw e;
         } finally {
@@ -384,13 +398,6 @@ final class Compactor {
         }
         long dueNanos = (long) ((double) bytes * TimeUnit.SECONDS.toNanos(1) / perSecond);
         return Math.max(0, dueNanos - tookNanos);
-    }
-
-    private void retryLater(String what, Exception failure) {
-        counts.failed.increment();
-        blockedReason = what + " failed: " + failure;
-        LOG.warn("{} failed and is tried again in {} s", what, TimeUnit.NANOSECONDS.toSeconds(RETRY_NANOS), failure);
-        retry.schedule(RETRY_NANOS);
     }
 
     /** Lets the outputs take the place of the inputs. */
@@ -459,6 +466,7 @@ final class Compactor {
     }
 
     private void count(CompactionJob job, List<TableReader> outputs) {
+        failures.set(0);
         counts.finished.increment();
         counts.bytesRead.add(job.inputBytes());
         counts.bytesWritten.add(job.bytesWritten());
@@ -618,9 +626,9 @@ final class Compactor {
 
     /** Whether no merge runs, and none is due. */
     boolean isSettled() {
-        synchronized (monitor) {
-            return running.isEmpty() && !beginning.isWaiting() && pendingBytes() == 0;
-        }
+        return mergers.stream().noneMatch(merger -> merger.job.isAtWork())
+                && present().isEmpty()
+                && pendingBytes() == 0;
     }
 
     private List<Running> present() {

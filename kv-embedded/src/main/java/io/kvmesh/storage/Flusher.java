@@ -3,10 +3,9 @@ package io.kvmesh.storage;
 import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.api.StoreReadOnlyException;
 import io.kvmesh.runtime.FileSystem;
-import io.kvmesh.runtime.Invariants;
+import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
-import io.kvmesh.runtime.SingleTask;
 import io.kvmesh.storage.log.CommitLog;
 import io.kvmesh.storage.log.LogPosition;
 import io.kvmesh.storage.memtable.Memtable;
@@ -21,6 +20,8 @@ import java.util.concurrent.atomic.LongAdder;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Writes waiting memtables to SSTables, one at a time, on the flush lane or in the thread of who asks. Safe for any
@@ -37,6 +38,8 @@ import org.jspecify.annotations.Nullable;
  * failure of the disk: the flush is tried again.
  */
 final class Flusher {
+    private static final Logger LOG = LoggerFactory.getLogger(Flusher.class);
+
     /** A map has too many memtables that wait. */
     private static final long NOT_SET_ASIDE = -1;
     /** How long to wait after an error before the next attempt. */
@@ -53,7 +56,7 @@ final class Flusher {
     private final ReadOnlyLatch latch;
     private final ReentrantLock appendLock;
     private final ReentrantLock flushLock = new ReentrantLock();
-    private final SingleTask flushing;
+    private final Job flushing;
     private final LongAdder flushes = new LongAdder();
     private final LongAdder flushedBytes = new LongAdder();
     private final Runnable whenFlushed;
@@ -84,7 +87,7 @@ final class Flusher {
         this.latch = latch;
         this.appendLock = appendLock;
         this.whenFlushed = whenFlushed;
-        this.flushing = new SingleTask(scheduler, Lane.FLUSH, this::run);
+        this.flushing = scheduler.job(Lane.FLUSH, "flushing memtables", RETRY_NANOS, this::run);
     }
 
     /** From now on log segments are dropped when no map needs them. */
@@ -94,22 +97,19 @@ final class Flusher {
 
     /** Sees to it that waiting memtables are flushed soon. */
     void schedule() {
-        flushing.offer();
+        flushing.runSoon();
     }
 
-    private void run() {
-        if (latch.isClosed() || closing) {
-            return;
-        }
+    private long run() {
         try {
-            flushWaiting();
+            if (!latch.isClosed() && !closing) {
+                flushWaiting();
+            }
         } catch (StoreReadOnlyException | StoreClosedException e) {
-            // The store knows already, and the memtables are still in the log for the next opening.
-            Invariants.check(latch.isClosed() || closing, "a flush ended early without reason");
-        } catch (Error e) {
-            flushing.schedule(RETRY_NANOS);
-            throw e;
+            // The store knows already, and the memtables are still in the log.
+            LOG.debug("A flush ends early", e);
         }
+        return Job.WHEN_ASKED;
     }
 
     /**

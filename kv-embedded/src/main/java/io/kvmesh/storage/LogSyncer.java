@@ -3,13 +3,14 @@ package io.kvmesh.storage;
 import io.kvmesh.api.Durability;
 import io.kvmesh.api.KvException;
 import io.kvmesh.model.Version;
-import io.kvmesh.runtime.Invariants;
+import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
-import io.kvmesh.runtime.SingleTask;
 import io.kvmesh.storage.log.CommitLog;
 import java.io.IOException;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Decides when a write is acknowledged and when the log is synced. Safe for any thread.
@@ -18,6 +19,8 @@ import org.jspecify.annotations.Nullable;
  * when a sync that began after the write's append has ended; all writes that came meanwhile share the next sync.
  */
 final class LogSyncer {
+    private static final Logger LOG = LoggerFactory.getLogger(LogSyncer.class);
+
     /** How many writes may wait for a sync. */
     static final int WAITING_WRITES_MAX = 65_536;
 
@@ -42,7 +45,7 @@ final class LogSyncer {
     private final ReadOnlyLatch latch;
     private final Durability durability;
     private final long syncIntervalNanos;
-    private final SingleTask syncing;
+    private final Job syncing;
     private final Object monitor = new Object();
     /** Guarded by the monitor, as what follows. */
     private @Nullable Waiting first;
@@ -59,7 +62,7 @@ final class LogSyncer {
         this.latch = latch;
         this.durability = durability;
         this.syncIntervalNanos = syncIntervalNanos;
-        this.syncing = new SingleTask(scheduler, Lane.LOG, this::run);
+        this.syncing = scheduler.job(Lane.LOG, "syncing the log", RETRY_NANOS, this::run);
     }
 
     /** Whether so many writes wait for a sync that further ones should be refused. */
@@ -70,7 +73,7 @@ final class LogSyncer {
     /** Takes over a write that was appended and applied, and sees to its acknowledgement. */
     void appended(WriteCallback callback, @Nullable Version newer) {
         if (durability == Durability.PERIODIC) {
-            syncing.schedule(syncIntervalNanos);
+            syncing.runAfter(syncIntervalNanos);
             callback.onWritten(newer);
             return;
         }
@@ -91,22 +94,19 @@ final class LogSyncer {
             // The write was appended before the store closed; nobody else will sync any more.
             run();
         } else {
-            syncing.offer();
+            syncing.runSoon();
         }
     }
 
     /** A write that is appended from here on may not be covered, and asks for the next run. */
-    private void run() {
+    private long run() {
         try {
             sync();
         } catch (IOException e) {
             // Those who waited were told, and so will be whoever writes next.
-            Invariants.check(latch.isClosed(), "a failed sync ends all writes");
-        } catch (Error e) {
-            // What was not synced is by the next run, which nobody else may ask for.
-            syncing.schedule(RETRY_NANOS);
-            throw e;
+            LOG.debug("A sync of the log has failed", e);
         }
+        return Job.WHEN_ASKED;
     }
 
     /** Syncs what was written so far, in the calling thread. */

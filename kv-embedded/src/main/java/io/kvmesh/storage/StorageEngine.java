@@ -600,6 +600,11 @@ public final class StorageEngine implements AutoCloseable {
         return latch.reason();
     }
 
+    /** Why merges of tables do not come to their end; empty if they do. */
+    public Optional<String> mergeProblem() {
+        return compactor.problem();
+    }
+
     public StorageInfo info() {
         ensureOpen();
         return figures.info();

@@ -1,6 +1,7 @@
 package io.kvmesh.storage;
 
 import io.kvmesh.runtime.Clock;
+import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
 import java.util.ArrayDeque;
@@ -35,7 +36,7 @@ final class WriteThrottle {
     private record Stalled(long sinceNanos, long dueNanos, Runnable acknowledgement) {}
 
     private final Clock clock;
-    private final Scheduler.Timer timer;
+    private final Job releasing;
     private final List<WritePressure> pressures;
     private final LongAdder stalledWrites = new LongAdder();
     private final LongAdder stallNanos = new LongAdder();
@@ -43,8 +44,7 @@ final class WriteThrottle {
     private final ArrayDeque<Stalled> stalled = new ArrayDeque<>();
     /** Where the line ends. Guarded by this. */
     private long lineNanos;
-    /** Whether the timer runs, or its task does. Guarded by this. */
-    private boolean releasing;
+
     /** Guarded by this. */
     private boolean closed;
 
@@ -52,7 +52,7 @@ final class WriteThrottle {
 
     WriteThrottle(Clock clock, Scheduler scheduler, List<WritePressure> pressures) {
         this.clock = clock;
-        this.timer = scheduler.timer(Lane.LOG, this::release);
+        this.releasing = scheduler.job(Lane.LOG, "acknowledging stalled writes", GRACE_NANOS, this::release);
         this.pressures = List.copyOf(pressures);
         this.lineNanos = clock.monotonicNanos();
     }
@@ -89,8 +89,8 @@ final class WriteThrottle {
         stalledWrites.increment();
         stalled.addLast(new Stalled(nowNanos, lineNanos, acknowledgement));
         full = isTooLong(nowNanos);
-        if (!releasing) {
-            startTimer(nowNanos);
+        if (stalled.size() == 1) {
+            releasing.runAfter(lineNanos - nowNanos);
         }
         return true;
     }
@@ -99,19 +99,11 @@ final class WriteThrottle {
         return stalled.size() >= STALLED_WRITES_MAX || lineNanos - nowNanos >= STALL_NANOS_MAX;
     }
 
-    private void startTimer(long nowNanos) {
-        releasing = true;
-        timer.start(Math.max(0, stalled.getFirst().dueNanos - nowNanos));
-    }
-
-    private void release() {
+    private long release() {
         long nowNanos = clock.monotonicNanos();
-        try {
-            boolean eased = delayNanos(1) == 0;
-            acknowledge(eased ? ease(nowNanos) : firstDueNanos(nowNanos), nowNanos);
-        } finally {
-            restartTimer(nowNanos);
-        }
+        boolean eased = delayNanos(1) == 0;
+        acknowledge(eased ? ease(nowNanos) : firstDueNanos(nowNanos), nowNanos);
+        return nextDelayNanos(nowNanos);
     }
 
     /** Until when all are due, since nobody has to wait any more. */
@@ -125,12 +117,9 @@ final class WriteThrottle {
         return stalled.isEmpty() ? nowNanos : Math.max(nowNanos, stalled.getFirst().dueNanos);
     }
 
-    private synchronized void restartTimer(long nowNanos) {
-        releasing = false;
+    private synchronized long nextDelayNanos(long nowNanos) {
         full = !stalled.isEmpty() && isTooLong(nowNanos);
-        if (!stalled.isEmpty()) {
-            startTimer(nowNanos);
-        }
+        return stalled.isEmpty() ? Job.WHEN_ASKED : Math.max(1, stalled.getFirst().dueNanos - nowNanos);
     }
 
     /** The next one in line that is due; null if there is none. */

@@ -1,9 +1,9 @@
 package io.kvmesh.transport;
 
 import io.kvmesh.runtime.Clock;
+import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
-import io.kvmesh.runtime.SingleTask;
 import java.util.function.Consumer;
 
 /**
@@ -14,39 +14,30 @@ final class OperationTicks {
     private final PendingTable pending;
     private final Clock clock;
     private final Consumer<RuntimeException> onFailure;
-    private final SingleTask sweep;
+    private final Job sweep;
 
     /** @param onFailure learns what an operation threw at its tick */
     OperationTicks(PendingTable pending, Clock clock, Scheduler scheduler, Consumer<RuntimeException> onFailure) {
         this.pending = pending;
         this.clock = clock;
         this.onFailure = onFailure;
-        this.sweep = new SingleTask(scheduler, Lane.CONTROL, this::sweep);
+        this.sweep =
+                scheduler.job(Lane.CONTROL, "ending calls whose time is over", PeerMessenger.TICK_NANOS, this::sweep);
     }
 
     /** Sees to it that an operation that was registered is ticked. */
     void arm() {
-        sweep.schedule(PeerMessenger.TICK_NANOS);
+        sweep.runAfter(PeerMessenger.TICK_NANOS);
     }
 
-    private void sweep() {
-        try {
-            tickAll();
-        } finally {
-            // Also after an error, since operations that nobody answers end by their ticks.
-            if (pending.size() > 0) {
-                arm();
-            }
-        }
-    }
-
-    private void tickAll() {
+    private long sweep() {
         long now = clock.monotonicNanos();
         for (PendingOperation operation : pending.snapshot()) {
             if (pending.get(operation.correlation) == operation) {
                 tick(operation, now);
             }
         }
+        return pending.size() > 0 ? PeerMessenger.TICK_NANOS : Job.WHEN_ASKED;
     }
 
     private void tick(PendingOperation operation, long now) {

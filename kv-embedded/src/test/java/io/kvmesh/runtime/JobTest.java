@@ -130,11 +130,11 @@ class JobTest {
         job.runSoon();
         timers.runNext();
         timers.runNext();
-        assertThat(jobs.problems()).as("two failures may be of the moment").isEmpty();
+        assertThat(job.problem()).as("two failures may be of the moment").isEmpty();
         timers.runNext();
-        assertThat(jobs.problems()).containsExactly("counting fails again and again: no room");
+        assertThat(job.problem()).contains("counting fails again and again: no room");
         timers.runNext();
-        assertThat(jobs.problems()).isEmpty();
+        assertThat(job.problem()).isEmpty();
         assertThat(ranAt).containsExactly(0L, 1L, 3L, 7L);
         assertThat(timers.runNext()).isFalse();
     }

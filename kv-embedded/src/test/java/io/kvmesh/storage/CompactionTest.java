@@ -326,8 +326,8 @@ class CompactionTest {
         assertThat(engine.info().compactions().blocked())
                 .hasValueSatisfying(reason -> assertThat(reason).contains("only 1000 are left"));
         assertThat(fixture.scheduler.delayedTasks())
-                .as("the sync of the log, and the retry")
-                .isEqualTo(2);
+                .as("the sync of the log, and a retry for each merger")
+                .isEqualTo(1 + CompactionLimits.AT_ONCE);
         fixture.files.limitUsable(Long.MAX_VALUE);
         fixture.scheduler.runAll();
         assertThat(tables()).hasSize(1);

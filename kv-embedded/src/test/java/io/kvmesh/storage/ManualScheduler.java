@@ -7,6 +7,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Queue;
+import java.util.Timer;
 import org.jspecify.annotations.Nullable;
 
 /** Runs tasks when the test asks, in the test's thread. Offering is safe for any thread. */
@@ -39,6 +40,7 @@ public final class ManualScheduler implements Scheduler {
     public Timer timer(Lane lane, Runnable task) {
         return delayNanos -> {
             synchronized (this) {
+                delayed.remove(task);
                 delayed.add(task);
             }
         };

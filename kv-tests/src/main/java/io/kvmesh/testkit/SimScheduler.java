@@ -1,10 +1,15 @@
 package io.kvmesh.testkit;
 
+import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
 import java.util.EnumMap;
+import java.util.List;
 import java.util.Map;
+import java.util.Timer;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
@@ -17,6 +22,7 @@ final class SimScheduler implements Scheduler {
     private static final long LANE_FULL_RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
 
     private final SimProcess process;
+    private final List<Job> jobs = new ArrayList<>();
     private final Map<Lane, SimLane> lanes = new EnumMap<>(Lane.class);
     /** How many tasks of the callback lane have not begun. */
     private int callbacks;
@@ -55,6 +61,21 @@ final class SimScheduler implements Scheduler {
         Delayed delayed = new Delayed(lane, task);
         delayed.comeUpAfter(delayNanos);
         return delayed;
+    }
+
+    @Override
+    public Job job(Lane lane, String what, long restartNanos, Job.Work work) {
+        Job job = Scheduler.super.job(lane, what, restartNanos, () -> {
+            process.loop().threads().failJob(process, what);
+            return work.run();
+        });
+        jobs.add(job);
+        return job;
+    }
+
+    @Override
+    public List<Job> jobs() {
+        return Collections.unmodifiableList(jobs);
     }
 
     /** Has what it needs to start, whatever fails. Started again, it drops the task that waits. */

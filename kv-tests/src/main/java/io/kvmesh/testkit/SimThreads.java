@@ -90,13 +90,18 @@ final class SimThreads {
         SimThread thread = loop.currentThread();
         SimProcess process = thread == null ? null : thread.process();
         if (thread != null && process != null && thread.isJob()) {
-            Throwable fault = jobFaults.next(process.member(), thread.name());
-            if (fault instanceof Error error) {
-                throw error;
-            }
-            if (fault instanceof RuntimeException exception) {
-                throw exception;
-            }
+            failJob(process, thread.name());
+        }
+    }
+
+    /** Throws what a job is to fail with now, if anything. */
+    void failJob(SimProcess process, String job) {
+        Throwable fault = jobFaults.next(process.member(), job);
+        if (fault instanceof Error error) {
+            throw error;
+        }
+        if (fault instanceof RuntimeException exception) {
+            throw exception;
         }
     }
 

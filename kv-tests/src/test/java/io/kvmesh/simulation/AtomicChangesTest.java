@@ -240,11 +240,14 @@ class AtomicChangesTest {
     private void visit(SimMember member) {
         KvMap<String, Long> visits = visits(member);
         for (int i = 0; i < VISITS_PER_CALLER; i++) {
+            // A call may take effect although its process is killed.
+            unknown++;
             try {
                 visits.merge("home", 1L, Long::sum);
+                unknown--;
                 acknowledged++;
             } catch (KvException e) {
-                unknown += e.outcome() == Outcome.UNKNOWN ? 1 : 0;
+                unknown -= e.outcome() == Outcome.UNKNOWN ? 0 : 1;
                 failures.add(e.toString());
                 SimThread.sleep(Duration.ofMillis(100));
             }

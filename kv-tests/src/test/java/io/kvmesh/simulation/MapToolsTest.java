@@ -99,11 +99,14 @@ class MapToolsTest {
     }
 
     private void count(KvCounter counter, int number) {
+        // A call may take effect although its process is killed.
+        doubtful += number;
         try {
             counter.add(number);
+            doubtful -= number;
             counted += number;
         } catch (KvException e) {
-            doubtful += e.outcome() == Outcome.UNKNOWN ? number : 0;
+            doubtful -= e.outcome() == Outcome.UNKNOWN ? 0 : number;
         }
     }
 

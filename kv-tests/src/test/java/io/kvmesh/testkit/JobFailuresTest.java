@@ -2,10 +2,12 @@ package io.kvmesh.testkit;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.kvmesh.api.Admin;
 import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.Health;
 import io.kvmesh.api.KvMap;
 import io.kvmesh.api.RepairResult;
+import io.kvmesh.api.Watch;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -24,13 +26,37 @@ class JobFailuresTest {
     private static final Duration GC_GRACE = Duration.ofHours(1);
     private static final Duration LIMIT = Duration.ofMinutes(15);
 
+    private static final List<String> JOBS = List.of(
+            "comparing clocks",
+            "comparing replicas",
+            "comparing this member with others",
+            "ending calls whose time is over",
+            "fetching partitions",
+            "flushing memtables",
+            "giving up partitions",
+            "gossiping",
+            "keeping hints",
+            "learning of maps",
+            "looking for dead members",
+            "looking for old tables",
+            "making room for partitions",
+            "merging tables",
+            "noting that this member runs",
+            "opening the hint store",
+            "releasing writes that wait",
+            "repairing damaged tables",
+            "replaying hints",
+            "syncing the log",
+            "telling how far the log is",
+            "telling of the health");
+
     private final SimCluster cluster = SimCluster.of(4)
             .configure(builder -> builder.gossipInterval(Duration.ofSeconds(5))
                     .removeAfter(Duration.ZERO)
                     .compactionBytesPerSecond(1 << 20)
                     .gcGrace(GC_GRACE))
             .seed(1);
-    /** By member and job: how often it was about to wait. */
+    /** By member and job: how often it began, or was about to wait. */
     private final Map<String, Integer> steps = new TreeMap<>();
 
     private final List<String> failed = new ArrayList<>();
@@ -84,6 +110,31 @@ class JobFailuresTest {
         }
     }
 
+    private void missWritesAndMergeTables() {
+        List<Health.Status> told = new ArrayList<>();
+        Admin admin = cluster.member(0).store().admin();
+        Watch watch = admin.watchHealth(health -> told.add(health.status()));
+        cluster.runFor(Duration.ofMinutes(1));
+        cluster.member(1).stop();
+        for (int i = 0; i < KEYS; i++) {
+            assertThat(map(0).batch()
+                            .set("missed" + i, "first")
+                            .set("missed" + i, "x".repeat(4_000))
+                            .run())
+                    .allMatch(result -> result.error() == null);
+            cluster.runFor(Duration.ofMillis(200));
+        }
+        cluster.member(1).start();
+        cluster.runFor(Duration.ofMinutes(2));
+        watch.close();
+
+        assertThat(told).contains(Health.Status.DEGRADED).endsWith(Health.Status.OK);
+        assertThat(admin.storage().compactions().finishedCount()).isPositive();
+        for (int i = 0; i < KEYS; i++) {
+            assertThat(map(1).with(ConsistencyLevel.ONE).get("missed" + i)).hasSize(4_000);
+        }
+    }
+
     @Test
     void whateverAJobThrowsItsWorkIsDone() throws IOException {
         cluster.loop().threads().use(this::next);
@@ -119,6 +170,8 @@ class JobFailuresTest {
         cluster.runUntil("replicas are compared", repair::isDone, LIMIT);
         assertThat(repair.join().problems()).isEmpty();
 
+        missWritesAndMergeTables();
+
         cluster.member(2).kill();
         cluster.runFor(GC_GRACE.multipliedBy(2));
         cluster.member(2).start();
@@ -130,25 +183,12 @@ class JobFailuresTest {
         cluster.settle();
         expectAll(2);
 
-        assertThat(failed)
-                .contains(
-                        "comparing replicas: exception",
-                        "comparing replicas: error",
-                        "comparing this member with others: exception",
-                        "comparing this member with others: error",
-                        "fetching partitions: exception",
-                        "fetching partitions: error",
-                        "giving up partitions: exception",
-                        "giving up partitions: error",
-                        "making room for partitions: exception",
-                        "making room for partitions: error",
-                        "noting that this member runs: exception",
-                        "noting that this member runs: error",
-                        "repairing damaged tables: exception",
-                        "repairing damaged tables: error");
+        assertThat(JOBS.stream().filter(job -> !failed.containsAll(List.of(job + ": exception", job + ": error"))))
+                .as("jobs that did not fail in both ways")
+                .isEmpty();
         assertThat(cluster.loop().failures())
                 .as("told, and nothing else")
                 .isNotEmpty()
-                .allMatch(failure -> failure.contains("the job '") && failure.endsWith("on purpose"));
+                .allMatch(failure -> failure.endsWith("on purpose"));
     }
 }
