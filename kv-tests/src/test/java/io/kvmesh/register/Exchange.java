@@ -67,7 +67,7 @@ final class Exchange {
      * An answer. Immutable.
      *
      * @param taken whether the replica did what it was asked
-     * @param cell what it has; nothing if it refused
+     * @param cell what it has; nothing if it refused, unless only this cell speaks against a plain write
      * @param greatest if it refused, the greatest version that forbids the ballot
      * @param votes what it remembers of its votes
      * @param horizon the horizon on its disk; only in a page
@@ -78,6 +78,15 @@ final class Exchange {
 
         static Answer refused(Version greatest, Votes votes) {
             return new Answer(false, Cell.ABSENT, greatest, votes, 0);
+        }
+
+        /** The gate admits a plain write, but the replica has this newer cell. */
+        static Answer older(Cell newer, Votes votes) {
+            return new Answer(false, newer, newer.version(), votes, 0);
+        }
+
+        boolean isOlder() {
+            return !taken && !cell.version().equals(Version.NONE);
         }
 
         static Answer taken(Cell cell, Votes votes) {

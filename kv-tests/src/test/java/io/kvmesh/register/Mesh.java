@@ -3,6 +3,7 @@ package io.kvmesh.register;
 import io.kvmesh.register.Exchange.Answer;
 import io.kvmesh.register.Exchange.Request;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Set;
@@ -23,6 +24,9 @@ final class Mesh {
     private final List<Message> messages = new ArrayList<>();
     private final List<Operation> operations = new ArrayList<>();
     private final List<Cell> proposals = new ArrayList<>();
+    /** Stands for the last bit of a stamp, by which the library tells them. */
+    private final Set<Version> plainVersions = new HashSet<>();
+
     private int callsStarted;
     private long time = 100;
 
@@ -103,11 +107,19 @@ final class Mesh {
         return proposals;
     }
 
+    /** Whether a version is that of a plain write. */
+    boolean isPlain(Version version) {
+        return plainVersions.contains(version);
+    }
+
     /** Asks these replicas. The listener hears of each answer. */
     Exchange ask(Replica asking, List<Integer> targets, Request request, Consumer<Exchange> listener) {
         Exchange exchange = new Exchange(asking, request, ring.phase(request.ringState()), listener);
         if (request.kind() == Exchange.Kind.VOTE) {
             proposals.add(request.cell().withoutBase());
+            if (request.cell().base().equals(Cell.PLAIN)) {
+                plainVersions.add(request.version());
+            }
         }
         for (int target : targets) {
             messages.add(new Message(exchange, target, null));

@@ -32,8 +32,9 @@ import org.jspecify.annotations.Nullable;
  * </ol>
  *
  * <p>A plain write, {@link Kind#SET}, begins with step 4: a fresh ballot that nobody promised, and no base. If it is
- * in doubt it goes on with step 1. At level ONE, {@link Kind#SET_AT_ONE}, it is the same proposal, and only returns
- * earlier.
+ * in doubt it goes on with step 1. It has a short way where a majority never had it and has something newer: it is
+ * sent once more, above what they named, and then a replica with a newer plain write counts as if it had voted. At
+ * level ONE, {@link Kind#SET_AT_ONE}, it is the same proposal, and only returns earlier.
  *
  * <p>A read, {@link Kind#GET}, asks for the cells. If a majority names one version, that is the answer. If not, the
  * read brings the newest cell to the others as the late vote that it is, or goes on with step 1. {@link Kind#SETTLE}
@@ -113,6 +114,10 @@ final class Operation {
     /** From what the proposals of this operation were computed. */
     private final Map<Version, Version> bases = new HashMap<>();
 
+    /** Whether the ballot of a plain write is above all that was decided when the operation began. */
+    private boolean overtakable;
+
+    private @Nullable Operation superseded;
     private boolean changedSomething;
     private Outcome outcome = Outcome.RUNNING;
     private String result = "";
@@ -134,7 +139,10 @@ final class Operation {
         mesh.tell("%s begins at %s", this, coordinator);
         switch (kind) {
             case GET -> read();
-            case SET -> writePlainly();
+            case SET -> {
+                supersede();
+                writePlainly();
+            }
             case SET_AT_ONE -> writeAtOne();
             case APPEND, SETTLE -> prepare();
         }
@@ -177,6 +185,18 @@ final class Operation {
         }
     }
 
+    /** Takes over from a plain write of the same member, which then ends as this one does. */
+    private void supersede() {
+        for (Operation earlier : mesh.operations()) {
+            if (earlier != this && earlier.kind == Kind.SET && earlier.coordinator == coordinator && mesh.oneIn(2)) {
+                superseded = earlier;
+                met = earlier.met;
+                earlier.giveUp();
+                return;
+            }
+        }
+    }
+
     private void writePlainly() {
         propose(nextBallot(), letter, Cell.PLAIN, "", coordinator.ringState());
     }
@@ -207,6 +227,7 @@ final class Operation {
     private Version nextBallot() {
         met = Version.max(met, round.greatest());
         boolean isFromFuture = coordinator.clock().isTooFarAhead(met);
+        coordinator.clock().observe(met);
         stamped = isFromFuture ? Stamped.BY_VERSION : Stamped.BY_CLOCK;
         return isFromFuture ? coordinator.nextBallotAbove(met) : coordinator.nextBallot();
     }
@@ -279,11 +300,42 @@ final class Operation {
     }
 
     private void onVotes(Proposal made) {
-        if (made.votes().majority(Answer::taken)) {
+        Exchange votes = made.votes();
+        if (votes.majority(answer -> counts(made, answer))) {
             returns(made.cell(), made.result());
-        } else if (made.votes().isRefused()) {
-            goOnAfter(made);
+        } else if (votes.majorityOfSomeRing(answer -> !counts(made, answer))) {
+            if (made.isPlain()
+                    && (isDead(made) || !mesh.keeps(Rule.STAMP_AGAIN_ONLY_IF_DEAD))
+                    && ++ballots <= BALLOTS_MAX) {
+                overtakable = true;
+                writePlainly();
+            } else {
+                goOnAfter(made);
+            }
         }
+    }
+
+    /** A newer plain write that came while this one was under way hides it: this one took effect just before. */
+    private boolean counts(Proposal made, Answer answer) {
+        return answer.taken()
+                || (made.isPlain()
+                        && answer.isOlder()
+                        && (overtakable || !mesh.keeps(Rule.OVERTAKEN_ONLY_FROM_ABOVE))
+                        && (mesh.isPlain(answer.cell().version()) || !mesh.keeps(Rule.OVERTAKEN_ONLY_BY_PLAIN_WRITES)));
+    }
+
+    /** Whether nobody has read a plain write or built on it, and nobody will. */
+    private boolean isDead(Proposal made) {
+        Version version = made.cell().version();
+        return made.votes().phase().majority(replica -> {
+            Answer answer = made.votes().answerOf(replica);
+            if (answer == null || !answer.isOlder()) {
+                return false;
+            }
+            return made.votes().isRefusedBy(replica)
+                    && answer.votes().covers(version)
+                    && !answer.votes().has(version);
+        });
     }
 
     /** Goes on after a proposal that some replicas may have voted for, although no majority did. */
@@ -327,6 +379,10 @@ final class Operation {
         result = returned;
         end(Outcome.RETURNED);
         end = mesh.nextMoment();
+        for (Operation earlier = superseded; earlier != null; earlier = earlier.superseded) {
+            earlier.outcome = Outcome.RETURNED;
+            earlier.end = end;
+        }
         follower.accept(this);
     }
 

@@ -72,6 +72,7 @@ final class RegisterModel {
         READS(9, 4, 0),
         LATE_VOTES(9, 4, 0),
         PLAIN_WRITES(7, 2, 3),
+        RIVAL_WRITES(10, 1, 6),
         WRITES_AT_ONE(7, 4, 3),
         WRONG_CLOCKS(7, 4, 2);
 
@@ -97,6 +98,7 @@ final class RegisterModel {
         private boolean isFrequent(Event event) {
             return switch (this) {
                 case MIXED, WRITES_AT_ONE -> false;
+                case RIVAL_WRITES -> event == Event.CALL || event == Event.CLOCK || event == Event.HINT;
                 case WRONG_CLOCKS -> event == Event.HOUR || event == Event.CRASH;
                 case RING, READS, PLAIN_WRITES -> event == Event.RING;
                 case POWER -> event == Event.CATCH_UP || event == Event.POWER_LOSS || event == Event.RESTORE;

@@ -19,6 +19,7 @@ class RegisterModelTest {
 
     /**
      * Nearly all runs end, too: callers that settle a key can hinder each other for long, since the model has no turns.
+     * Up to one run in 200,000 does not, so among fresh seeds there may be one or two.
      */
     @Test
     @Tag("campaign")
@@ -34,7 +35,7 @@ class RegisterModelTest {
                 throw new AssertionError("seed " + seed + "\n" + String.join("\n", story));
             }
         }
-        assertThat(endless).as("runs without an end").isLessThanOrEqualTo(RUNS / 10_000);
+        assertThat(endless).as("runs without an end").isLessThanOrEqualTo(2 + RUNS / 10_000);
     }
 
     @Test

@@ -3,6 +3,8 @@ package io.kvmesh.register;
 import io.kvmesh.register.Exchange.Answer;
 import io.kvmesh.register.Exchange.Request;
 import io.kvmesh.register.Exchange.Stamped;
+import java.util.HashSet;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -48,6 +50,7 @@ final class Replica {
     private Version promise = Version.NONE;
     private Version floor = Version.NONE;
     private Votes votes = Votes.NONE;
+    private final Set<Version> votedByThisState = new HashSet<>();
 
     /** Whether there is a memory for the key. */
     private boolean isWatched;
@@ -151,18 +154,27 @@ final class Replica {
             return Answer.REFUSED;
         }
         clock.observe(ballot);
-        if (isAcknowledged(ballot)) {
+        if (isAcknowledged(proposal)) {
             return Answer.taken(cell, votes);
+        } else if (!ballot.isAbove(cell.version()) && proposal.base().equals(Cell.PLAIN) && passesGate(proposal)) {
+            return Answer.older(cell, votes);
         } else if (!ballot.isAbove(cell.version()) || !passesGate(proposal)) {
             return Answer.refused(greatest(), votes);
         }
         copy(proposal);
+        votedByThisState.add(ballot);
         return Answer.taken(cell, votes);
     }
 
-    /** Whether a vote for this ballot stands already. One that was replaced does not. */
-    private boolean isAcknowledged(Version ballot) {
-        return ballot.equals(cell.version()) || (votes.has(ballot) && !mesh.keeps(Rule.REPLACED_VOTES_ARE_REFUSED));
+    /**
+     * Whether a vote for this ballot stands already. One that was replaced does not, unless others brought a plain
+     * write before its coordinator did, by the same state of the ring.
+     */
+    private boolean isAcknowledged(Cell proposal) {
+        Version ballot = proposal.version();
+        return ballot.equals(cell.version())
+                || (proposal.base().equals(Cell.PLAIN) && votedByThisState.contains(ballot))
+                || (votes.has(ballot) && !mesh.keeps(Rule.REPLACED_VOTES_ARE_REFUSED));
     }
 
     private boolean passesGate(Cell proposal) {
@@ -178,7 +190,6 @@ final class Replica {
             if (isWatched || !decided.base().equals(Cell.PLAIN)) {
                 watch();
                 votes = votes.and(decided);
-                promise = Version.max(promise, decided.version());
             }
             cell = decided.withoutBase();
             mesh.tell("    %s stores %s", this, decided);
@@ -302,6 +313,7 @@ final class Replica {
 
     private void start(Cell onDisk) {
         generation++;
+        votedByThisState.clear();
         life = Life.SERVING;
         cell = onDisk.withoutBase();
         syncedCell = cell;
@@ -325,6 +337,7 @@ final class Replica {
 
     void learnNextRingState() {
         ringState++;
+        votedByThisState.clear();
     }
 
     /** Becomes a new replica of the key: what it had of it from earlier changes of the ring is dropped. */

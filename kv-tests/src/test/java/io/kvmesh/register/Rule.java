@@ -122,5 +122,23 @@ enum Rule {
      * version that some replica named. Without it a key that was written while clocks were wrong cannot be written
      * once they are right.
      */
-    ONLY_CLOCKS_ARE_LIMITED
+    ONLY_CLOCKS_ARE_LIMITED,
+
+    /**
+     * A plain write gets a new stamp without a ballot only if a majority never had it. Without it a write that somebody
+     * has read takes effect a second time.
+     */
+    STAMP_AGAIN_ONLY_IF_DEAD,
+
+    /**
+     * A newer plain write counts for an older one only after the older one was stamped above what a majority named.
+     * Without it a write is lost to one that had returned before, from a member whose clock is ahead.
+     */
+    OVERTAKEN_ONLY_FROM_ABOVE,
+
+    /**
+     * A newer version that was computed does not count for a plain write. Without it the write is lost to a value that
+     * was computed from what the key had before.
+     */
+    OVERTAKEN_ONLY_BY_PLAIN_WRITES
 }
