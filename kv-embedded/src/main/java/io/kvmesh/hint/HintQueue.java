@@ -2,12 +2,14 @@ package io.kvmesh.hint;
 
 import io.kvmesh.metadata.Hint;
 import io.kvmesh.metadata.HintStoreException;
+import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -24,6 +26,10 @@ final class HintQueue {
 
     private static final long RESTART_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
+    /** Without further hints nobody finds out that the store works again. */
+    private static final long FAILURE_TOLD_NANOS = TimeUnit.MINUTES.toNanos(1);
+
+    private final Clock clock;
     private final Job writing;
     private final HintLimits limits;
     private final HintCounters counters;
@@ -34,10 +40,16 @@ final class HintQueue {
     /** Why no hint is taken any more. */
     private @Nullable String shut;
 
+    /** Why the last hints were not written down; null if they were. */
+    private volatile @Nullable String failure;
+
+    private volatile long failedNanos;
+
     private record Waiting(Hint hint, HintListener listener) {}
 
-    HintQueue(Scheduler scheduler, HintLimits limits, HintCounters counters) {
+    HintQueue(Scheduler scheduler, Clock clock, HintLimits limits, HintCounters counters) {
         this.writing = scheduler.job(Lane.HINT, "keeping hints", RESTART_NANOS, this::drain);
+        this.clock = clock;
         this.limits = limits;
         this.counters = counters;
     }
@@ -57,6 +69,11 @@ final class HintQueue {
             counters.refused.incrementAndGet();
             listener.onNotKept(obstacle);
         }
+    }
+
+    /** Why hints were not written down of late. */
+    Optional<String> problem() {
+        return Optional.ofNullable(failure).filter(text -> clock.monotonicNanos() - failedNanos < FAILURE_TOLD_NANOS);
     }
 
     /** From here on hints are written down in this book. Called on the hint lane. */
@@ -107,7 +124,10 @@ final class HintQueue {
         }
         try {
             to.add(batch.stream().map(Waiting::hint).toList());
+            failure = null;
         } catch (HintStoreException e) {
+            failedNanos = clock.monotonicNanos();
+            failure = "hints for members that are down are lost: " + e.getMessage();
             LOG.warn("{} hints cannot be kept", batch.size(), e);
             refuse(batch, String.valueOf(e.getMessage()));
             return;

@@ -120,7 +120,7 @@ public final class HintedHandoff {
         this.opener = opener;
         this.windowMicros = windowMicros;
         this.limits = limits;
-        queue = new HintQueue(scheduler, limits, counters);
+        queue = new HintQueue(scheduler, clock, limits, counters);
         messenger.handle(Verb.HINTED_HANDOFF, this::onHandoff);
     }
 
@@ -286,7 +286,7 @@ public final class HintedHandoff {
 
     /** What keeps hints from being kept. */
     public Optional<String> problem() {
-        return Optional.ofNullable(problem);
+        return Optional.ofNullable(problem).or(queue::problem);
     }
 
     /** Writes down what waits, and closes the store. The signal fires when that is done. Idempotent. */

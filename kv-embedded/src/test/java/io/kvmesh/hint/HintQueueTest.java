@@ -10,6 +10,7 @@ import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.Version;
+import io.kvmesh.runtime.SystemClock;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -29,7 +30,7 @@ class HintQueueTest {
     /** Ten hints may wait, 10,000 bytes of them; four are written down at once. */
     private final HintLimits limits = Hints.limits(100, 1_000);
 
-    private final HintQueue queue = new HintQueue(lane, limits, counters);
+    private final HintQueue queue = new HintQueue(lane, new SystemClock(), limits, counters);
     private final List<String> told = new ArrayList<>();
     private @Nullable HintBook opened;
 

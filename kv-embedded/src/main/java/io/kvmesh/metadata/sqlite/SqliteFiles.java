@@ -1,24 +1,121 @@
 package io.kvmesh.metadata.sqlite;
 
+import java.io.IOException;
+import java.nio.file.DirectoryStream;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.sql.Connection;
+import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Properties;
+import java.util.TreeMap;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 import org.sqlite.JDBC;
+import org.sqlite.SQLiteJDBCLoader;
 
 /** What the SQLite files of a member have in common. Stateless. */
 final class SqliteFiles {
     private static final int BUSY_TIMEOUT_MILLIS = 2_000;
 
+    private static final Logger LOG = LoggerFactory.getLogger(SqliteFiles.class);
+    private static final String LIBRARY_FOLDER = "sqlite-library";
+    private static final String UNPACK_PROPERTY = "org.sqlite.tmpdir";
+
     private SqliteFiles() {}
 
     /** Opens a file, and creates it if it is not there. */
     static Connection connect(Path file) throws SQLException {
+        loadLibrary(file.resolveSibling(LIBRARY_FOLDER));
         // As a URI: in a plain file name the driver would take what follows a '?' for settings.
         return JDBC.createConnection(JDBC.PREFIX + file.toUri(), new Properties());
+    }
+
+    /**
+     * Has the driver unpack its native library in the store's own directory, unless the application has named a place:
+     * in containers the temporary directory is often missing, read-only or noexec. That one is the second choice. The
+     * driver knows no other way than a system property, which is set for this moment only.
+     */
+    private static synchronized void loadLibrary(Path folder) throws SQLException {
+        String named = System.getProperty(UNPACK_PROPERTY);
+        if (named == null && loadsFrom(folder)) {
+            return;
+        }
+        try {
+            SQLiteJDBCLoader.initialize();
+        } catch (Exception e) {
+            throw new SQLException(
+                    "SQLite's native library cannot be unpacked and run in "
+                            + (named != null ? named : folder + " or java.io.tmpdir")
+                            + "; name a directory that is writable and not noexec by -D" + UNPACK_PROPERTY + ": "
+                            + e.getMessage(),
+                    e);
+        }
+    }
+
+    private static boolean loadsFrom(Path folder) {
+        try {
+            if (!Files.isDirectory(folder)) {
+                Files.createDirectory(folder);
+            }
+            System.setProperty(UNPACK_PROPERTY, folder.toAbsolutePath().toString());
+            return SQLiteJDBCLoader.initialize();
+        } catch (Exception e) {
+            LOG.debug("SQLite's library is not loaded from {}", folder, e);
+            return false;
+        } finally {
+            System.clearProperty(UNPACK_PROPERTY);
+            deleteLibrary(folder);
+        }
+    }
+
+    /** A library that is loaded needs its file no more, but on Windows: there the next process deletes it. */
+    private static void deleteLibrary(Path folder) {
+        try {
+            try (DirectoryStream<Path> files = Files.newDirectoryStream(folder, "sqlite-*")) {
+                for (Path file : files) {
+                    Files.delete(file);
+                }
+            }
+            Files.delete(folder);
+        } catch (IOException e) {
+            LOG.debug("{} is deleted later", folder, e);
+        }
+    }
+
+    /** The prepared statements of a connection. One thread at a time. */
+    static final class Statements {
+        private final Connection connection;
+        private final Map<String, PreparedStatement> prepared = new TreeMap<>();
+
+        Statements(Connection connection) {
+            this.connection = connection;
+        }
+
+        PreparedStatement of(String sql) throws SQLException {
+            PreparedStatement statement = prepared.get(sql);
+            if (statement == null) {
+                statement = connection.prepareStatement(sql);
+                prepared.put(sql, statement);
+            }
+            return statement;
+        }
+
+        /** To be called after a failure: the driver ends a statement for good that has met a full disk. */
+        void forget() {
+            for (PreparedStatement statement : prepared.values()) {
+                try {
+                    statement.close();
+                } catch (SQLException e) {
+                    LOG.debug("A statement tells of its last failure once more", e);
+                }
+            }
+            prepared.clear();
+        }
     }
 
     /** Lets statements wait a while for another process that has the file open, such as a tool. */

@@ -19,6 +19,8 @@ import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * The hint store in the file {@code hints.db}. One thread at a time; any thread may be that one.
@@ -35,29 +37,19 @@ public final class SqliteHintStore implements HintStore {
     /** Marks the file as ours: "KvHt". */
     static final int APPLICATION_ID = 0x4B764874;
 
+    /** So much free space, 1 MiB, stays in the file for the next hints. */
+    private static final int FREE_PAGES_MAX = 256;
+
+    private static final Logger LOG = LoggerFactory.getLogger(SqliteHintStore.class);
+
     private final Path file;
     private final Connection connection;
-    private final PreparedStatement selectKept;
-    private final PreparedStatement insert;
-    private final PreparedStatement deleteOlder;
-    private final PreparedStatement selectPage;
-    private final PreparedStatement delete;
+    private final SqliteFiles.Statements statements;
 
-    private SqliteHintStore(Path file, Connection connection) throws SQLException {
+    private SqliteHintStore(Path file, Connection connection) {
         this.file = file;
         this.connection = connection;
-        // Of the columns beside min() SQLite takes the values of the row that has the minimum.
-        selectKept = connection.prepareStatement(
-                "SELECT target, count(*), sum(bytes), created, min(id) FROM hint GROUP BY" + " target");
-        insert = connection.prepareStatement("INSERT INTO hint"
-                + " (target, map, storage_key, stamp, origin, expiry, value, created, bytes, decided)"
-                + " VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)");
-        deleteOlder = connection.prepareStatement("DELETE FROM hint WHERE target = ? AND map = ? AND storage_key = ?"
-                + " AND (stamp < ? OR (stamp = ? AND origin = ?)) RETURNING bytes");
-        selectPage = connection.prepareStatement(
-                "SELECT id, map, storage_key, stamp, origin, expiry, value, created, decided"
-                        + " FROM hint WHERE target = ? AND id > ? ORDER BY id LIMIT ?");
-        delete = connection.prepareStatement("DELETE FROM hint WHERE id = ? RETURNING bytes");
+        this.statements = new SqliteFiles.Statements(connection);
     }
 
     /**
@@ -87,6 +79,9 @@ public final class SqliteHintStore implements HintStore {
     public SortedMap<NodeId, Kept> kept() {
         return attempt("count the hints of", () -> {
             TreeMap<NodeId, Kept> kept = new TreeMap<>();
+            // Of the columns beside min() SQLite takes the values of the row that has the minimum.
+            PreparedStatement selectKept = statements.of(
+                    "SELECT target, count(*), sum(bytes), created, min(id) FROM hint GROUP BY" + " target");
             try (ResultSet rows = selectKept.executeQuery()) {
                 while (rows.next()) {
                     kept.put(new NodeId(rows.getLong(1)), new Kept(rows.getLong(2), rows.getLong(3), rows.getLong(4)));
@@ -115,6 +110,9 @@ public final class SqliteHintStore implements HintStore {
 
     private Removed deleteOlder(Hint than) throws SQLException {
         Version version = than.cell().version();
+        PreparedStatement deleteOlder =
+                statements.of("DELETE FROM hint WHERE target = ? AND map = ? AND storage_key = ?"
+                        + " AND (stamp < ? OR (stamp = ? AND origin = ?)) RETURNING bytes");
         deleteOlder.setLong(1, than.target().value());
         deleteOlder.setLong(2, than.map().value());
         deleteOlder.setBytes(3, than.key().bytes());
@@ -137,6 +135,9 @@ public final class SqliteHintStore implements HintStore {
 
     private void add(Hint hint) throws SQLException {
         Cell cell = hint.cell();
+        PreparedStatement insert = statements.of("INSERT INTO hint"
+                + " (target, map, storage_key, stamp, origin, expiry, value, created, bytes, decided)"
+                + " VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)");
         insert.setLong(1, hint.target().value());
         insert.setLong(2, hint.map().value());
         insert.setBytes(3, hint.key().bytes());
@@ -153,6 +154,9 @@ public final class SqliteHintStore implements HintStore {
     @Override
     public List<Hint> page(NodeId target, long afterId, int countMax, long bytesMax) {
         return attempt("read hints from", () -> {
+            PreparedStatement selectPage =
+                    statements.of("SELECT id, map, storage_key, stamp, origin, expiry, value, created, decided"
+                            + " FROM hint WHERE target = ? AND id > ? ORDER BY id LIMIT ?");
             selectPage.setLong(1, target.value());
             selectPage.setLong(2, afterId);
             selectPage.setInt(3, countMax);
@@ -185,16 +189,23 @@ public final class SqliteHintStore implements HintStore {
 
     @Override
     public Removed remove(List<Hint> hints) {
-        return attempt(
+        Removed all = attempt(
                 "remove hints from",
                 () -> inTransaction(() -> {
                     Removed removed = Removed.NOTHING;
                     for (Hint hint : hints) {
+                        PreparedStatement delete = statements.of("DELETE FROM hint WHERE id = ? RETURNING bytes");
                         delete.setLong(1, hint.id());
                         removed = removed.plus(deleted(delete));
                     }
                     return removed;
                 }));
+        try {
+            giveSpaceBack(FREE_PAGES_MAX);
+        } catch (SQLException e) {
+            LOG.warn("The hint store {} keeps its size for now", file, e);
+        }
+        return all;
     }
 
     /** Gives the file's space back to the disk if there are no hints left: they may have been many. */
@@ -203,7 +214,7 @@ public final class SqliteHintStore implements HintStore {
         attempt("close", () -> {
             if (!connection.isClosed()) {
                 try {
-                    giveSpaceBack();
+                    giveSpaceBack(0);
                 } finally {
                     connection.close();
                 }
@@ -212,15 +223,15 @@ public final class SqliteHintStore implements HintStore {
         });
     }
 
-    private void giveSpaceBack() throws SQLException {
-        // While one of them is open SQLite takes it for being in progress, and does not rewrite the file.
-        for (Statement own : List.of(selectKept, insert, deleteOlder, selectPage, delete)) {
-            own.close();
-        }
+    /** Rewrites a file without hints that has more free pages than so many. */
+    private void giveSpaceBack(int freePagesMax) throws SQLException {
         try (Statement statement = connection.createStatement()) {
             boolean empty = SqliteFiles.number(statement, "SELECT EXISTS (SELECT 1 FROM hint)") == 0;
-            if (empty && SqliteFiles.number(statement, "PRAGMA freelist_count") > 0) {
+            if (empty && SqliteFiles.number(statement, "PRAGMA freelist_count") > freePagesMax) {
+                // While one of them is open SQLite takes it for being in progress, and does not rewrite the file.
+                statements.forget();
                 statement.execute("VACUUM");
+                statement.execute("PRAGMA wal_checkpoint(TRUNCATE)");
             }
         }
     }
@@ -244,6 +255,8 @@ public final class SqliteHintStore implements HintStore {
             });
             statement.execute("PRAGMA journal_mode = WAL");
             statement.execute("PRAGMA synchronous = FULL");
+            // Or else VACUUM needs a temporary directory.
+            statement.execute("PRAGMA temp_store = MEMORY");
             if (tables == 0) {
                 createTable(connection, statement);
             } else if (version < SCHEMA_VERSION) {
@@ -278,16 +291,21 @@ public final class SqliteHintStore implements HintStore {
     }
 
     private <T> T inTransaction(Work<T> work) throws SQLException {
-        connection.setAutoCommit(false);
-        try {
-            T result = work.run();
-            connection.commit();
-            return result;
-        } catch (SQLException e) {
-            connection.rollback();
-            throw e;
-        } finally {
-            connection.setAutoCommit(true);
+        try (Statement control = connection.createStatement()) {
+            try {
+                control.execute("BEGIN");
+                T result = work.run();
+                control.execute("COMMIT");
+                return result;
+            } catch (Throwable e) {
+                try (Statement undoing = connection.createStatement()) {
+                    undoing.execute("ROLLBACK");
+                } catch (SQLException over) {
+                    // On a full disk SQLite has rolled back by itself.
+                    e.addSuppressed(over);
+                }
+                throw e;
+            }
         }
     }
 
@@ -295,6 +313,7 @@ public final class SqliteHintStore implements HintStore {
         try {
             return work.run();
         } catch (SQLException e) {
+            statements.forget();
             throw new HintStoreException("cannot " + action + " the hint store " + file + ": " + e.getMessage(), e);
         }
     }

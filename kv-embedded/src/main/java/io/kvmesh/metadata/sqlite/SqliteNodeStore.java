@@ -32,21 +32,12 @@ public final class SqliteNodeStore implements NodeStore {
 
     private final Path file;
     private final Connection connection;
-    private final PreparedStatement selectPeers;
-    private final PreparedStatement replacePeer;
-    private final PreparedStatement deletePeer;
-    private final PreparedStatement selectRecord;
-    private final PreparedStatement replaceRecord;
+    private final SqliteFiles.Statements statements;
 
-    private SqliteNodeStore(Path file, Connection connection) throws SQLException {
+    private SqliteNodeStore(Path file, Connection connection) {
         this.file = file;
         this.connection = connection;
-        selectPeers = connection.prepareStatement("SELECT node, generation, host, port FROM peer");
-        replacePeer = connection.prepareStatement(
-                "INSERT OR REPLACE INTO peer (node, generation, host, port) VALUES (?, ?, ?, ?)");
-        deletePeer = connection.prepareStatement("DELETE FROM peer WHERE node = ?");
-        selectRecord = connection.prepareStatement("SELECT bytes FROM record WHERE name = ?");
-        replaceRecord = connection.prepareStatement("INSERT OR REPLACE INTO record (name, bytes) VALUES (?, ?)");
+        this.statements = new SqliteFiles.Statements(connection);
     }
 
     /**
@@ -76,6 +67,7 @@ public final class SqliteNodeStore implements NodeStore {
     public List<KnownPeer> peers() {
         return attempt("read the peers from", () -> {
             List<KnownPeer> peers = new ArrayList<>();
+            PreparedStatement selectPeers = statements.of("SELECT node, generation, host, port FROM peer");
             try (ResultSet rows = selectPeers.executeQuery()) {
                 while (rows.next()) {
                     peers.add(new KnownPeer(
@@ -90,6 +82,8 @@ public final class SqliteNodeStore implements NodeStore {
     @Override
     public void savePeer(KnownPeer peer) {
         attempt("save a peer to", () -> {
+            PreparedStatement replacePeer =
+                    statements.of("INSERT OR REPLACE INTO peer (node, generation, host, port) VALUES (?, ?, ?, ?)");
             replacePeer.setLong(1, peer.node().value());
             replacePeer.setLong(2, peer.generation());
             replacePeer.setString(3, peer.host());
@@ -101,6 +95,7 @@ public final class SqliteNodeStore implements NodeStore {
     @Override
     public void removePeer(NodeId peer) {
         attempt("remove a peer from", () -> {
+            PreparedStatement deletePeer = statements.of("DELETE FROM peer WHERE node = ?");
             deletePeer.setLong(1, peer.value());
             return deletePeer.executeUpdate();
         });
@@ -109,6 +104,7 @@ public final class SqliteNodeStore implements NodeStore {
     @Override
     public Optional<byte[]> record(String name) {
         return attempt("read the record '" + name + "' from", () -> {
+            PreparedStatement selectRecord = statements.of("SELECT bytes FROM record WHERE name = ?");
             selectRecord.setString(1, name);
             try (ResultSet rows = selectRecord.executeQuery()) {
                 return rows.next() ? Optional.of(rows.getBytes(1)) : Optional.empty();
@@ -119,6 +115,8 @@ public final class SqliteNodeStore implements NodeStore {
     @Override
     public void saveRecord(String name, byte[] bytes) {
         attempt("save the record '" + name + "' to", () -> {
+            PreparedStatement replaceRecord =
+                    statements.of("INSERT OR REPLACE INTO record (name, bytes) VALUES (?, ?)");
             replaceRecord.setString(1, name);
             replaceRecord.setBytes(2, bytes);
             return replaceRecord.executeUpdate();
@@ -176,6 +174,7 @@ public final class SqliteNodeStore implements NodeStore {
         try {
             return work.run();
         } catch (SQLException e) {
+            statements.forget();
             throw new NodeStoreException("cannot " + action + " the node store " + file + ": " + e.getMessage(), e);
         }
     }
