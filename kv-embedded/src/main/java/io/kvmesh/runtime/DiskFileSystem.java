@@ -1,10 +1,12 @@
 package io.kvmesh.runtime;
 
+import com.sun.management.UnixOperatingSystemMXBean;
 import java.io.EOFException;
 import java.io.File;
 import java.io.FileOutputStream;
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.lang.management.ManagementFactory;
 import java.nio.ByteBuffer;
 import java.nio.MappedByteBuffer;
 import java.nio.channels.ClosedByInterruptException;
@@ -19,6 +21,7 @@ import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.FileAttribute;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.stream.Stream;
 
@@ -28,13 +31,30 @@ import java.util.stream.Stream;
  * <p>A thread that is interrupted does not disturb its own or another thread's file access: the interruption is kept
  * for the caller to see, and the access completes. Files and directories are created for their owner only where the
  * operating system knows such permissions.
+ *
+ * <p>Files that are open for reading share a bounded number of the system's handles. A file that has lost its handle is
+ * opened again by its name, so it must keep that while it is read.
  */
 public final class DiskFileSystem implements FileSystem {
     private static final int TRANSFER_BYTES_MAX = 128 * 1024;
 
     private static final int PAGE_BYTES = 4 * 1024;
 
+    /** So many files may be open for reading without a look at what the system allows, which takes its time. */
+    private static final int READ_FILES_MIN = 32;
+
+    private static final int READ_FILES_MAX = 4_096;
+
+    /** The application and other stores need handles, too. */
+    private static final int PARTS_OF_ALL_FILES = 8;
+
     private final boolean flushesDrive;
+
+    /** The files for reading that have a handle, in the order in which they may lose it. Guarded by itself. */
+    private final LinkedHashSet<DiskReadFile> handles = new LinkedHashSet<>();
+
+    /** 0 until it is needed. Guarded by the handles. */
+    private int handlesMax;
 
     /** For the operating system that this JVM runs on. */
     public DiskFileSystem() {
@@ -44,6 +64,39 @@ public final class DiskFileSystem implements FileSystem {
     /** @param flushesDrive whether a sync of a mapping leaves bytes in the cache of the drive, as on macOS */
     DiskFileSystem(boolean flushesDrive) {
         this.flushesDrive = flushesDrive;
+    }
+
+    /** Takes note of a file that has got a handle, and takes one from a file that was not read of late if need be. */
+    private void gotHandle(DiskReadFile file) throws IOException {
+        synchronized (handles) {
+            handles.remove(file);
+            if (handles.size() >= READ_FILES_MIN && handlesMax == 0) {
+                handlesMax = (int)
+                        Math.max(READ_FILES_MIN, Math.min(READ_FILES_MAX, filesOfProcessMax() / PARTS_OF_ALL_FILES));
+            }
+            for (int spared = 0; handlesMax > 0 && handles.size() >= handlesMax; spared++) {
+                DiskReadFile oldest = handles.iterator().next();
+                handles.remove(oldest);
+                if (oldest.wasRead && spared < handlesMax) {
+                    oldest.wasRead = false;
+                    handles.add(oldest);
+                } else {
+                    oldest.channel.close();
+                }
+            }
+            handles.add(file);
+        }
+    }
+
+    private static long filesOfProcessMax() {
+        try {
+            return ManagementFactory.getOperatingSystemMXBean() instanceof UnixOperatingSystemMXBean unix
+                    ? unix.getMaxFileDescriptorCount()
+                    : Long.MAX_VALUE;
+        } catch (LinkageError e) {
+            // A runtime without the management modules. This is the usual limit of Linux.
+            return 1_024;
+        }
     }
 
     @Override
@@ -78,7 +131,9 @@ public final class DiskFileSystem implements FileSystem {
 
     @Override
     public ReadFile open(Path file) throws IOException {
-        return new DiskReadFile(file);
+        DiskReadFile opened = new DiskReadFile(file);
+        gotHandle(opened);
+        return opened;
     }
 
     /**
@@ -303,12 +358,13 @@ public final class DiskFileSystem implements FileSystem {
         }
     }
 
-    /** Reads at positions; opens the file again when the interruption of some reader closed the channel. */
-    private static final class DiskReadFile implements ReadFile {
+    /** Reads at positions; opens the file again when it has lost its handle, also by the interruption of a reader. */
+    private final class DiskReadFile implements ReadFile {
         private final Path file;
         private final long sizeBytes;
         private volatile FileChannel channel;
         private volatile boolean closed;
+        private volatile boolean wasRead;
 
         DiskReadFile(Path file) throws IOException {
             this.file = file;
@@ -331,6 +387,9 @@ public final class DiskFileSystem implements FileSystem {
 
         @Override
         public void readFully(long position, byte[] target, int offset, int length) throws IOException {
+            if (!wasRead) {
+                wasRead = true;
+            }
             boolean interrupted = false;
             try {
                 for (int done = 0; done < length; ) {
@@ -360,6 +419,7 @@ public final class DiskFileSystem implements FileSystem {
             }
             if (channel == used) {
                 channel = openChannel(file);
+                gotHandle(this);
             }
         }
 
@@ -371,6 +431,9 @@ public final class DiskFileSystem implements FileSystem {
         @Override
         public synchronized void close() throws IOException {
             closed = true;
+            synchronized (handles) {
+                handles.remove(this);
+            }
             channel.close();
         }
     }

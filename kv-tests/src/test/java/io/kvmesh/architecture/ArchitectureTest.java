@@ -114,15 +114,24 @@ class ArchitectureTest {
     private static final ThirdParties THIRD_PARTIES = new ThirdParties(
             List.of("java", "org.slf4j", "org.jspecify", Library.ROOT),
             Map.of(
-                    "org.jgroups", List.of("io.kvmesh.transport.jgroups"),
-                    "com.esotericsoftware", List.of("io.kvmesh.codec"),
-                    "java.sql", List.of("io.kvmesh.metadata.sqlite"),
-                    "javax.net.ssl", List.of("io.kvmesh.api", "io.kvmesh.transport.jgroups"),
-                    "org.sqlite", List.of("io.kvmesh.metadata.sqlite"),
-                    "net.jpountz", List.of("io.kvmesh.storage.sstable"),
-                    "com.github.luben", List.of("io.kvmesh.storage.sstable"),
+                    "org.jgroups",
+                    List.of("io.kvmesh.transport.jgroups"),
+                    "com.esotericsoftware",
+                    List.of("io.kvmesh.codec"),
+                    "java.sql",
+                    List.of("io.kvmesh.metadata.sqlite"),
+                    "javax.net.ssl",
+                    List.of("io.kvmesh.api", "io.kvmesh.transport.jgroups"),
+                    "com.sun.management",
+                    List.of("io.kvmesh.runtime"),
+                    "org.sqlite",
+                    List.of("io.kvmesh.metadata.sqlite"),
+                    "net.jpountz",
+                    List.of("io.kvmesh.storage.sstable"),
+                    "com.github.luben",
+                    List.of("io.kvmesh.storage.sstable"),
                     "com.github.benmanes.caffeine",
-                            List.of("io.kvmesh.map", "io.kvmesh.storage", "io.kvmesh.storage.sstable")));
+                    List.of("io.kvmesh.map", "io.kvmesh.storage", "io.kvmesh.storage.sstable")));
 
     /** Where the seams have their production versions. */
     private static final List<String> SEAMS =
