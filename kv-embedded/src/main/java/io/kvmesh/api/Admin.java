@@ -47,6 +47,10 @@ public interface Admin {
      * ring are alive, nothing joins or leaves, every key is stored as often as the configuration asks for, and the
      * other replicas of each are a quorum by themselves, which takes three copies at least. Replicas whose clocks are
      * off do not count for that quorum, since they may refuse the writes of others; {@link #health()} names them.
+     *
+     * <p>It is false while any member has trouble of its own: a disk that takes no writes, damaged tables, reads that
+     * it holds back, a job that keeps failing. Members tell each other by gossip, so that is known a moment after it
+     * began.
      */
     boolean isSafe();
 
@@ -131,6 +135,19 @@ public interface Admin {
 
     /** Writes all memtables to SSTables and returns when that is done. */
     void flush();
+
+    /**
+     * Merges all that this member stores of a map, and returns when that is done. The space of values that were
+     * replaced, deleted or have expired comes back. A small record of each deletion stays until gc grace is over and
+     * all replicas were compared. Runs in the calling thread at full speed, while reads and writes go on. Other members
+     * are not asked.
+     *
+     * @throws IllegalArgumentException if this member stores no such map
+     * @throws StoreException if the disk has no room for the map's tables once more, or fails; nothing is lost then
+     */
+    default void compact(String map) {
+        throw new UnsupportedOperationException("this store does not merge tables on request");
+    }
 
     /**
      * Takes a snapshot of this member: a directory of its own in {@code snapshots} of the store's directory, with all

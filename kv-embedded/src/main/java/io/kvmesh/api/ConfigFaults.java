@@ -205,6 +205,10 @@ final class ConfigFaults {
         between("blockCacheBytes", settings.blockCacheBytes, 0, 1L << 40);
         between("inFlightPerPeerMax requests", settings.inFlightPerPeerMax, 1, 2_000);
         between("inFlightPerPeerMax bytes", settings.inFlightBytesPerPeerMax, 1_024, 1L << 32);
+        require(
+                settings.bindHost == null || settings.inFlightBytesPerPeerMax >= largestRecord,
+                "inFlightPerPeerMax bytes " + settings.inFlightBytesPerPeerMax + " must hold the largest record, "
+                        + largestRecord + " bytes with these keyBytesMax and valueBytesMax");
     }
 
     private void between(String name, long value, long low, long high) {

@@ -4,6 +4,7 @@ import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.OverloadedException;
 import io.kvmesh.api.StoreClosedException;
+import io.kvmesh.api.StoreReadOnlyException;
 import io.kvmesh.api.UnavailableException;
 import io.kvmesh.api.WriteTimeoutException;
 import io.kvmesh.coordinator.Ancestry.Fate;
@@ -122,9 +123,10 @@ final class ConditionalOperation<R> extends Operation<R> implements WriteRound.O
     private record Computed<R>(@Nullable Cell from, Step<R> step) {
         /** The values within a shared change have one version. */
         boolean isFrom(@Nullable Cell cell) {
-            return from == null || cell == null
-                    ? from == null && cell == null
-                    : from.version().equals(cell.version()) && Arrays.equals(from.value(), cell.value());
+            if (from == null || cell == null) {
+                return from == null && cell == null;
+            }
+            return from.version().equals(cell.version()) && Arrays.equals(from.value(), cell.value());
         }
     }
 
@@ -525,7 +527,14 @@ final class ConditionalOperation<R> extends Operation<R> implements WriteRound.O
         }
         addDoubt(round);
         meet(round.against());
-        tryAgainLater();
+        if (!round.isOutvoted() && round.failures().isOfDisks()) {
+            fail(new StoreReadOnlyException(
+                    KvException.Outcome.UNKNOWN,
+                    unknown("too few disks take writes"
+                            + round.failures().describe(context.view().get()))));
+        } else {
+            tryAgainLater();
+        }
     }
 
     private void addDoubt(WriteRound round) {

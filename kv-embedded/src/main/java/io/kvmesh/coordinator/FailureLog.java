@@ -23,6 +23,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class FailureLog {
     private List<Entry> entries = List.of();
+    private @Nullable NodeId diskFailed;
 
     /** Asks replicas for an operation whose error lists, in parentheses, why each of them failed. */
     interface Asker extends PeerCall.Asker {
@@ -75,6 +76,18 @@ final class FailureLog {
             }
         }
         return new UnavailableException(message + "; retry, or ask for a lower consistency level");
+    }
+
+    /** Whether replicas failed, and all of them for the sake of their disks. Trying again is of no use then. */
+    synchronized boolean isOfDisks() {
+        return !entries.isEmpty()
+                && entries.stream()
+                        .allMatch(entry -> entry.refusal == Refusal.READ_ONLY || entry.replica.equals(diskFailed));
+    }
+
+    /** The disk of a replica has failed in the middle of this operation. */
+    synchronized void noteFailedDisk(NodeId replica) {
+        diskFailed = replica;
     }
 
     private boolean areAll(Refusal refusal) {

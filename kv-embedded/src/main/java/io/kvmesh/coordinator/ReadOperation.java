@@ -5,6 +5,8 @@ import io.kvmesh.api.KvException;
 import io.kvmesh.api.OverloadedException;
 import io.kvmesh.api.ReadTimeoutException;
 import io.kvmesh.api.StoreClosedException;
+import io.kvmesh.api.StoreReadOnlyException;
+import io.kvmesh.api.UnavailableException;
 import io.kvmesh.api.WriteTimeoutException;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.Cell;
@@ -172,7 +174,7 @@ public final class ReadOperation extends Operation<Cell> {
             } else if (failure instanceof WriteTimeoutException || failure instanceof OverloadedException) {
                 fail(new ReadTimeoutException(describe() + " was not read: " + failure.getMessage()));
             } else {
-                fail(failure);
+                failRead(failure);
             }
         });
     }
@@ -188,7 +190,17 @@ public final class ReadOperation extends Operation<Cell> {
 
     /** The round cannot get enough answers any more. */
     void onImpossible(FailureLog failures) {
-        fail(failures.nothingDone(describe() + " cannot be read", context.view().get()));
+        failRead(failures.nothingDone(
+                describe() + " cannot be read", context.view().get()));
+    }
+
+    private void failRead(KvException failure) {
+        fail(
+                failure instanceof StoreReadOnlyException
+                        ? new UnavailableException(describe()
+                                + " was not read: too few replicas have its newest value, and others cannot store it: "
+                                + failure.getMessage())
+                        : failure);
     }
 
     @Override

@@ -3,6 +3,7 @@ package io.kvmesh.coordinator;
 import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.StoreClosedException;
+import io.kvmesh.api.StoreReadOnlyException;
 import io.kvmesh.api.WriteTimeoutException;
 import io.kvmesh.hint.HintedHandoff;
 import io.kvmesh.hint.StandIns;
@@ -152,6 +153,8 @@ public final class WriteOperation extends Operation<Void> implements WriteRound.
         boolean applied = noteAttempt(failed);
         if (failed.isOutvoted()) {
             goOn(failed);
+        } else if (applied && failed.failures().isOfDisks()) {
+            fail(new StoreReadOnlyException(KvException.Outcome.UNKNOWN, unknown("too few disks take writes")));
         } else if (applied) {
             fail(timeout("too many replicas failed"));
         } else {

@@ -2,6 +2,7 @@ package io.kvmesh.coordinator;
 
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.OverloadedException;
+import io.kvmesh.api.StoreReadOnlyException;
 import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.coordinator.QuorumTracker.Verdict;
@@ -259,6 +260,9 @@ final class WriteRound implements FailureLog.Asker, Replica.VoteCallback, Missed
 
     @Override
     public void onFailed(KvException reason) {
+        if (reason instanceof StoreReadOnlyException) {
+            failures.noteFailedDisk(context.self());
+        }
         onNone(context.self(), ReplicaService.refusalOf(reason), String.valueOf(reason.getMessage()));
     }
 

@@ -31,7 +31,7 @@ import org.slf4j.LoggerFactory;
  */
 public final class MapAgreements {
     /** The map of the system that has them. */
-    public static final String NAME = "kv.maps";
+    public static final String NAME = MapDescriptor.AGREEMENTS_NAME;
 
     private static final Logger LOG = LoggerFactory.getLogger(MapAgreements.class);
 

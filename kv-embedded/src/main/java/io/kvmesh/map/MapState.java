@@ -104,9 +104,17 @@ public final class MapState<K, V> {
     public void adopt(Agreement agreed) {
         if (agreed.isSameMap(agreement)) {
             agreement = agreed;
+        } else if (!agreed.dropped() && agreed.life() == agreement.life()) {
+            endForOtherTypes();
         } else {
             end("was dropped" + (agreed.dropped() ? "" : " and created anew") + "; open it again");
         }
+    }
+
+    /** Lets all further calls fail, since the ring has other types under the name of this map. */
+    public void endForOtherTypes() {
+        end("has other types in the rest of the ring; what a ring that gave way had in it is in map '"
+                + descriptor.setAside().name() + "'");
     }
 
     /** Lets all further calls fail. */

@@ -185,6 +185,17 @@ public final class ClusterView {
      * One member.
      *
      * @param stateSinceMicros wall time of the last change of its state
+     * @param trouble what keeps another member from doing its part, as it says itself; empty if nothing does
      */
-    public record Member(NodeId node, long generation, PeerAddress address, MemberState state, long stateSinceMicros) {}
+    public record Member(
+            NodeId node,
+            long generation,
+            PeerAddress address,
+            MemberState state,
+            long stateSinceMicros,
+            String trouble) {
+        public Member(NodeId node, long generation, PeerAddress address, MemberState state, long stateSinceMicros) {
+            this(node, generation, address, state, stateSinceMicros, "");
+        }
+    }
 }

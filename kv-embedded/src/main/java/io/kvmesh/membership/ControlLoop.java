@@ -8,6 +8,7 @@ import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.transport.PeerAddress;
 import io.kvmesh.transport.PeerId;
+import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
@@ -21,6 +22,9 @@ import org.jspecify.annotations.Nullable;
 final class ControlLoop {
     /** Rounds begin within this share of the interval around their time, so that members do not keep step. */
     private static final double JITTER = 0.1;
+
+    private static final int TROUBLE_CHARS_MAX = 500;
+    private static final int TROUBLE_HEAD_CHARS = 32;
 
     private final MembershipSeams seams;
     private final Consumer<ClusterView> publish;
@@ -79,6 +83,7 @@ final class ControlLoop {
         if (store != null) {
             keeper.attach(store, rememberedPeers);
         }
+        tellTrouble();
         connector.connectToSeeds();
         ring.onNews();
         publishChanges();
@@ -190,8 +195,24 @@ final class ControlLoop {
         }
         catchUp();
         lookForFailures();
+        tellTrouble();
         publishChanges();
         return tickNanos;
+    }
+
+    /** Each change is sent to other members at once, so details stand for as long as the kind of trouble does. */
+    private void tellTrouble() {
+        String trouble = seams.listener().trouble();
+        String before = roster.table().self().trouble();
+        if (!headOf(trouble).equals(headOf(before))) {
+            String cut = trouble.substring(0, Math.min(trouble.length(), TROUBLE_CHARS_MAX));
+            roster.table().tell(EndpointState.TROUBLE, cut.getBytes(StandardCharsets.UTF_8));
+        }
+    }
+
+    /** What kind of trouble it is, without the details and numbers that follow. */
+    private static String headOf(String trouble) {
+        return trouble.substring(0, Math.min(trouble.length(), TROUBLE_HEAD_CHARS));
     }
 
     private void lookForFailures() {

@@ -5,6 +5,7 @@ import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.transport.PeerAddress;
 import io.kvmesh.transport.PeerId;
+import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.SortedMap;
@@ -24,6 +25,7 @@ final class EndpointState {
     // 3 was the tokens, which are told with the state of the ring.
     static final int PLACE = 4;
     static final int RING = 5;
+    static final int TROUBLE = 6;
 
     static final int TOKEN_BYTES = 16;
     static final int TOKENS_MAX = 4_096;
@@ -133,6 +135,12 @@ final class EndpointState {
     @Nullable
     Place place() {
         return place;
+    }
+
+    /** What keeps the member from doing its part, in its own words; empty if nothing does. */
+    String trouble() {
+        Field field = fields.get(TROUBLE);
+        return field == null ? "" : new String(field.bytes(), StandardCharsets.UTF_8);
     }
 
     /** What the member knows of the ring. */

@@ -304,6 +304,11 @@ public final class Membership implements PeerSessions.Listener {
         /** Another view is about to be published: requests must be judged by it before anybody acts by it. */
         void beforeView(ClusterView view);
 
+        /** What keeps this member from doing its part, for the others to know; empty if nothing does. Asked often. */
+        default String trouble() {
+            return "";
+        }
+
         /** Another view was published. */
         void onViewChanged(ClusterView view);
 

@@ -142,7 +142,9 @@ final class Roster {
         GossipTable.Change change = taken(table.merge(delta), delta.peer());
         EndpointState after = table.state(delta.peer().node());
         // All else that it tells of itself is not part of the view.
-        if (after != null && !Objects.equals(addressBefore, after.address())) {
+        if (after != null
+                && (!Objects.equals(addressBefore, after.address())
+                        || !after.trouble().equals(before == null ? "" : before.trouble()))) {
             showAnew(delta.peer().node());
         }
         heard(delta.peer(), delta.heartbeat());
@@ -361,7 +363,8 @@ final class Roster {
         long generation = state.peer().generation();
         return contact == null
                 ? new ClusterView.Member(node, generation, address, MemberState.ALIVE, startedMicros)
-                : new ClusterView.Member(node, generation, address, contact.state, contact.stateSinceMicros);
+                : new ClusterView.Member(
+                        node, generation, address, contact.state, contact.stateSinceMicros, state.trouble());
     }
 
     private GossipTable.Change taken(GossipTable.Change change, PeerId peer) {

@@ -1,5 +1,7 @@
 package io.kvmesh.model;
 
+import java.util.HexFormat;
+
 /**
  * What members must agree on about a map. Immutable.
  *
@@ -12,6 +14,12 @@ public record MapDescriptor(MapId id, String name, String keyCodec, String value
     /** Is in no name that users give. */
     public static final char LIFE_MARK = '#';
 
+    /** The map of the system that has what members have agreed on about maps, by their names. */
+    public static final String AGREEMENTS_NAME = "kv.maps";
+
+    /** What is left of the 64 characters of a name beside the ending of {@link #setAside}. */
+    private static final int ASIDE_CHARS_MAX = 49;
+
     public static MapDescriptor of(String name, String keyCodec, String valueCodec) {
         return new MapDescriptor(MapId.ofName(name), name, keyCodec, valueCodec);
     }
@@ -20,5 +28,16 @@ public record MapDescriptor(MapId id, String name, String keyCodec, String value
     public String givenName() {
         int mark = name.indexOf(LIFE_MARK);
         return mark < 0 ? name : name.substring(0, mark);
+    }
+
+    /** Where its entries go when its ring gives way to one that has other types under its name. */
+    public MapDescriptor setAside() {
+        String given = givenName();
+        int hash = (name + ' ' + keyCodec + ' ' + valueCodec).hashCode();
+        return of(
+                given.substring(0, Math.min(given.length(), ASIDE_CHARS_MAX)) + ".other-"
+                        + HexFormat.of().toHexDigits(hash),
+                keyCodec,
+                valueCodec);
     }
 }

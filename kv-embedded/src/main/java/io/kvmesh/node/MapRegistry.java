@@ -176,6 +176,14 @@ final class MapRegistry {
         }
     }
 
+    /** What is open here under a name must write no values of its types into a map that gets others. */
+    synchronized void onOtherTypes(MapDescriptor adopted) {
+        MapState<?, ?> open = maps.get(adopted.givenName());
+        if (open != null) {
+            open.endForOtherTypes();
+        }
+    }
+
     private static void requireNotOwn(String name) {
         if (OWN.contains(name)) {
             throw new IllegalArgumentException("map '" + name + "' is the store's own; take another name");

@@ -55,6 +55,7 @@ import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -106,6 +107,10 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
 
     private volatile @Nullable String superseded;
     private volatile @Nullable String unsaved;
+    private volatile Supplier<List<String>> ownProblems = List::of;
+
+    /** Whether this member takes over what it has lost with its power. */
+    private volatile boolean catchingUp;
 
     private record Rejection(String reason, long atNanos) {}
 
@@ -237,10 +242,12 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
     /**
      * Binds, joins the ring, and returns when the expected members are alive.
      *
+     * @param newOwnProblems what is wrong with this member beside its part in the mesh, of which the others are told
      * @throws StoreException if the address cannot be bound, the node store cannot be read, or too few members appear
      * @throws JoinRejectedException if another member refused this one, and too few others appear
      */
-    void start() {
+    void start(Supplier<List<String>> newOwnProblems) {
+        ownProblems = newOwnProblems;
         PeerAddress address = bind();
         boolean wasMember;
         try {
@@ -282,10 +289,11 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
 
     /** Returns when this member answers reads, or is known to lack too much for that. */
     void awaitReads() {
-        if (config.durability() != Durability.SYNC) {
+        if (catchingUp) {
             rebuild.poweredMicros().ifPresent(this::catchUp);
         }
         directoryHistory.await(environment.blocking());
+        catchingUp = false;
     }
 
     private void catchUp(long poweredMicros) {
@@ -301,6 +309,8 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
         boolean wasMember = !opened.peers().isEmpty() || Membership.knowsRing(opened);
         store = opened;
         rebuild.open(opened, wasMember, environment.boot());
+        catchingUp = config.durability() != Durability.SYNC
+                && rebuild.poweredMicros().isPresent();
         directoryHistory.open(opened);
         List<PeerAddress> seeds =
                 config.seeds().stream().map(PeerAddress::parse).toList();
@@ -395,6 +405,21 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
     @Override
     public boolean isNothingLeft(RingEpoch state) {
         return givingUp.isNothingLeft(state);
+    }
+
+    @Override
+    public String trouble() {
+        List<String> own = ownProblems.get();
+        if (!own.isEmpty()) {
+            return own.get(0);
+        }
+        if (catchingUp) {
+            return "it answers no reads until it has what it lost with its power";
+        }
+        return Optional.ofNullable(unsaved)
+                .or(this::rebuilding)
+                .or(givingUp::hindrance)
+                .orElse("");
     }
 
     @Override

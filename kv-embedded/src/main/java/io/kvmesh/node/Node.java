@@ -339,8 +339,9 @@ public final class Node implements AutoCloseable {
     }
 
     private void start(long startNanos) {
+        engine.beforeOtherTypes(maps::onOtherTypes);
         if (mesh != null) {
-            mesh.start();
+            mesh.start(admin::ownProblems);
         }
         if (clocks != null) {
             clocks.start();

@@ -18,6 +18,7 @@ import io.kvmesh.api.TrafficInfo;
 import io.kvmesh.api.Watch;
 import io.kvmesh.hint.HintedHandoff;
 import io.kvmesh.membership.ClusterView;
+import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.repair.AntiEntropy;
 import io.kvmesh.ring.Replication;
@@ -179,16 +180,28 @@ final class NodeAdmin implements Admin {
         if (closed.getAsBoolean()) {
             return new Health(Health.Status.CLOSED, List.of("the store is closed"));
         }
-        List<String> problems = new ArrayList<>();
-        engine.readOnlyReason().ifPresent(reason -> problems.add("writes are refused: " + reason));
-        Health.Status worst = problems.isEmpty() ? Health.Status.OK : Health.Status.READ_ONLY;
-        problems.addAll(damages.problems());
+        List<String> problems = ownProblems();
+        Health.Status worst = engine.readOnlyReason().isEmpty() ? Health.Status.OK : Health.Status.READ_ONLY;
         problems.addAll(ofClocks);
-        problems.addAll(jobs.problems());
-        engine.mergeProblem().ifPresent(problems::add);
         addMeshProblems(problems);
         Health.Status status = worst == Health.Status.OK && !problems.isEmpty() ? Health.Status.DEGRADED : worst;
         return new Health(status, problems);
+    }
+
+    /** What is wrong with this member's disk and its work in the background, the worst first. */
+    List<String> ownProblems() {
+        List<String> problems = new ArrayList<>();
+        if (closed.getAsBoolean()) {
+            return problems;
+        }
+        engine.readOnlyReason().ifPresent(reason -> problems.add("writes are refused: " + reason));
+        problems.addAll(damages.problems());
+        problems.addAll(jobs.problems());
+        engine.mergeProblem().ifPresent(problems::add);
+        if (handoff != null) {
+            handoff.problem().ifPresent(problems::add);
+        }
+        return problems;
     }
 
     @Override
@@ -251,6 +264,19 @@ final class NodeAdmin implements Admin {
     @Override
     public void flush() {
         engine.flush();
+    }
+
+    @Override
+    public void compact(String map) {
+        Objects.requireNonNull(map, "map");
+        List<MapDescriptor> lives = engine.maps().stream()
+                .filter(stored -> stored.givenName().equals(map))
+                .toList();
+        if (lives.isEmpty()) {
+            throw new IllegalArgumentException(
+                    "this member stores no map '" + map + "'; KvStore.maps() lists the maps");
+        }
+        lives.forEach(stored -> engine.mergeAll(stored.id()));
     }
 
     @Override
@@ -364,9 +390,7 @@ final class NodeAdmin implements Admin {
         if (ring != null && ring.isChanging()) {
             problems.add("the ring is changing: " + ring);
         }
-        if (handoff != null) {
-            handoff.problem().ifPresent(problems::add);
-        }
+
         ReplacedMember.problem(config, current).ifPresent(problems::add);
         ReplicationReport.addProblems(current, Replication.of(config), problems);
         int withoutQuorum = RingReport.ring(current).withoutQuorum();
@@ -379,6 +403,8 @@ final class NodeAdmin implements Admin {
             boolean isMissed = ring == null || ring.standing(member.node()) != null;
             if (isMissed && member.state() != MemberState.ALIVE) {
                 problems.add("member " + member.node() + " at " + member.address() + " is " + member.state());
+            } else if (member.state() == MemberState.ALIVE && !member.trouble().isEmpty()) {
+                problems.add("member " + member.node() + " at " + member.address() + " says: " + member.trouble());
             }
         }
     }

@@ -2,6 +2,7 @@ package io.kvmesh.repair;
 
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.membership.ClusterView;
+import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.repair.MerkleMessages.Opening;
@@ -87,6 +88,11 @@ final class Comparison {
      * @throws io.kvmesh.api.KvException if it does not come to its end
      */
     Compared run() {
+        return runWithout(List.of());
+    }
+
+    /** As {@link #run}, and leaves some keys as they are. */
+    Compared runWithout(List<Key> leftOut) {
         long beginMicros = seams.clock().wallMicros();
         Map<NodeId, Opening> openings = new TreeMap<>();
         for (NodeId peer : peers) {
@@ -105,7 +111,7 @@ final class Comparison {
         long undecidedBeforeMicros = undecidedBeforeMicros(openings.values(), beginMicros);
         LeafExchange exchange =
                 new LeafExchange(seams, scope, own.levels(), leaves, mode, undecidedBeforeMicros, moved);
-        exchange.run();
+        exchange.run(leftOut);
         return new Compared(beginMicros, openings, exchange.withheld(), exchange.isUndecided());
     }
 

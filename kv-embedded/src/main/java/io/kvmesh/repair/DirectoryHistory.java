@@ -61,6 +61,9 @@ public final class DirectoryHistory {
     /** After this, while a member that starts waits, those are told again that could not be reached. */
     private static final long RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
 
+    /** After a question that was lost a member hears no news for so long, and cannot tell a copy that is that old. */
+    private static final long ANSWER_NANOS = TimeUnit.SECONDS.toNanos(2);
+
     private static final long NOTHING = -1;
 
     private final RepairSeams seams;
@@ -259,7 +262,7 @@ public final class DirectoryHistory {
 
     private void tell(NodeId other, long position) {
         ByteWriter message = message(position);
-        long deadlineNanos = seams.clock().monotonicNanos() + Question.ANSWER_NANOS;
+        long deadlineNanos = seams.clock().monotonicNanos() + ANSWER_NANOS;
         try {
             new PeerCall(seams.messenger(), deadlineNanos, new Telling(position))
                     .ask(

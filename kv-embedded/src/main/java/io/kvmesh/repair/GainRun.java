@@ -163,7 +163,7 @@ final class GainRun {
         if (!seams.jobs().await(loaded, seams.clock().monotonicNanos() + STORE_ANSWER_NANOS)) {
             throw new StoreException("the node store does not tell what was fetched before");
         }
-        all.forEach(seams.engine()::createMap);
+        all.forEach(seams.engine()::adoptMap);
         synchronized (this) {
             maps = all;
             enterMap(all);

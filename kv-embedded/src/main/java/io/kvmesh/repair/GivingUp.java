@@ -2,12 +2,14 @@ package io.kvmesh.repair;
 
 import io.kvmesh.api.KvException;
 import io.kvmesh.membership.ClusterView;
+import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.ring.Ring;
 import io.kvmesh.ring.RingState;
 import io.kvmesh.runtime.Job;
 import java.util.BitSet;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
@@ -132,6 +134,13 @@ public final class GivingUp {
                 + " withheld so far" + reason);
     }
 
+    /** Why this member cannot hand over what it has from another ring; empty if nothing is in the way. */
+    public synchronized Optional<String> hindrance() {
+        return Optional.ofNullable(lastObstacle)
+                .filter(reason -> origin.get() == HandOver.Origin.OTHER_RING)
+                .map("it cannot hand over what it has from another ring: "::concat);
+    }
+
     /** Gives up what there is. Tells when to look again. */
     private long pass() {
         ClusterView view = seams.view().get();
@@ -142,8 +151,11 @@ public final class GivingUp {
         boolean dropped = false;
         try {
             BitSet found = look(view);
+            List<MapDescriptor> aside = found.isEmpty() || origin.get() == HandOver.Origin.THIS_RING
+                    ? List.of()
+                    : MapExchange.contradicted(seams);
             for (int partition = nextToHand(); partition >= 0; partition = nextToHand()) {
-                handOver(partition);
+                handOver(partition, aside);
             }
             dropped = !found.isEmpty() && drop();
         } catch (KvException e) {
@@ -209,10 +221,10 @@ public final class GivingUp {
         return toHand.nextSetBit(0);
     }
 
-    private void handOver(int partition) {
+    private void handOver(int partition, List<MapDescriptor> aside) {
         NodeId absent = absentReplica(partition);
         HandOver.Result result = absent == null || isToBeOffered(partition)
-                ? HandOver.run(seams, history, partition, origin.get())
+                ? HandOver.run(seams, history, partition, origin.get(), aside)
                 : HandOver.Result.failed("member " + absent + " is not alive");
         synchronized (this) {
             toHand.clear(partition);

@@ -2,16 +2,25 @@ package io.kvmesh.repair;
 
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.StoreException;
+import io.kvmesh.codec.Codecs;
 import io.kvmesh.membership.ClusterView;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.KeySpan;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.repair.Comparison.Compared;
 import io.kvmesh.repair.Comparison.Mode;
 import io.kvmesh.repair.MerkleMessages.Statement;
+import io.kvmesh.replica.PageMessages;
+import io.kvmesh.replica.PageMessages.KeyedCell;
 import io.kvmesh.ring.RingState;
+import io.kvmesh.storage.CellCursor;
+import io.kvmesh.storage.Clearings;
 import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Gives the replicas of a partition what a member still has of it that no longer holds it, before that member drops it.
@@ -28,6 +37,9 @@ import org.jspecify.annotations.Nullable;
  * {@link ClusterView#otherRing()} still has it, and drop afterwards. What comes from another ring never was compared
  * with what these replicas have, and is not withheld: {@link Origin#OTHER_RING}.
  *
+ * <p>A map of another ring that this ring has with other types comes under another name: {@link
+ * MapDescriptor#setAside}. What the other ring has agreed on about it, and its clearings, are left behind.
+ *
  * <p>A partition is given to those replicas that are alive, to be read, even if others are not; then it is to be handed
  * over again.
  *
@@ -42,6 +54,8 @@ public final class HandOver {
         /** It held the partition in a ring of which these replicas know nothing, or alone. */
         OTHER_RING
     }
+
+    private static final Logger LOG = LoggerFactory.getLogger(HandOver.class);
 
     private final RepairSeams seams;
     private final RepairHistory history;
@@ -89,8 +103,13 @@ public final class HandOver {
         this.origin = origin;
     }
 
-    /** Hands over what this member has of a partition, of all its maps, to those by which the partition is read now. */
-    static Result run(RepairSeams seams, RepairHistory history, int partition, Origin origin) {
+    /**
+     * Hands over what this member has of a partition, of all its maps, to those by which the partition is read now.
+     *
+     * @param aside the maps that the ring has with other types
+     */
+    static Result run(
+            RepairSeams seams, RepairHistory history, int partition, Origin origin, List<MapDescriptor> aside) {
         ClusterView view = seams.view().get();
         List<NodeId> replicas = view.ring().replicasOf(partition);
         List<NodeId> living = replicas.stream().filter(view::isAlive).toList();
@@ -100,14 +119,17 @@ public final class HandOver {
         if (living.isEmpty()) {
             return Result.failed("none of its replicas is alive: " + replicas);
         }
-        return new HandOver(seams, history, partition, replicas, living, origin).run();
+        return new HandOver(seams, history, partition, replicas, living, origin).run(aside);
     }
 
-    private Result run() {
+    private Result run(List<MapDescriptor> aside) {
         try {
             requireUnmoved();
+            aside.forEach(this::setAside);
             for (MapDescriptor map : seams.engine().maps()) {
-                handOver(map);
+                if (!aside.contains(map)) {
+                    handOver(map, keysAbout(aside, map));
+                }
             }
             requireUnmoved();
             if (undecided) {
@@ -124,9 +146,50 @@ public final class HandOver {
         }
     }
 
-    private void handOver(MapDescriptor map) {
+    private void setAside(MapDescriptor map) {
+        MapDescriptor other = map.setAside();
+        if (seams.engine().map(other.id()) == null) {
+            LOG.warn(
+                    "The older ring has other types in map '{}'. This member's entries go to map '{}'",
+                    map.name(),
+                    other.name());
+        }
+        seams.engine().createMap(other);
+        KeySpan span = KeySpan.ofPartitions(partition, partition);
+        List<KeyedCell> page = new ArrayList<>();
+        long bytes = 0;
+        try (CellCursor cells = seams.engine().scan(map.id(), span.from(), span.to())) {
+            while (cells.next()) {
+                KeyedCell each = new KeyedCell(cells.key(), cells.cell());
+                page.add(each);
+                bytes += PageMessages.recordBytes(each);
+                if (bytes >= PageMessages.PAGE_BYTES_MAX) {
+                    LocalWrites.write(seams, other.id(), page);
+                    page.clear();
+                    bytes = 0;
+                }
+            }
+        }
+        LocalWrites.write(seams, other.id(), page);
+    }
+
+    /** The keys by which a map of the system tells of some other maps. */
+    private List<Key> keysAbout(List<MapDescriptor> others, MapDescriptor in) {
+        List<Key> keys = new ArrayList<>();
+        for (MapDescriptor other : others) {
+            if (in.equals(Clearings.MAP)) {
+                keys.add(Clearings.key(other.id(), partition));
+            } else if (in.name().equals(MapDescriptor.AGREEMENTS_NAME)) {
+                keys.add(Key.of(
+                        partition, new Codecs(List.of()).keyCodec(String.class).encode(other.givenName())));
+            }
+        }
+        return keys;
+    }
+
+    private void handOver(MapDescriptor map, List<Key> leftOut) {
         Mode mode = origin == Origin.OTHER_RING ? Mode.PUSH_ALL : Mode.PUSH_ONLY;
-        Compared compared = new Comparison(seams, history, map, partition, peers, mode, moved).run();
+        Compared compared = new Comparison(seams, history, map, partition, peers, mode, moved).runWithout(leftOut);
         withheld += compared.withheld();
         undecided |= compared.undecided();
         // They make sure that what they have lasts, and that nobody fetches it; no time is stated.

@@ -89,14 +89,15 @@ final class LeafExchange {
     }
 
     /**
-     * Evens them out.
+     * Evens them out, but for some keys.
      *
      * @throws io.kvmesh.api.KvException if it does not come to its end
      */
-    void run() {
+    void run(List<Key> leftOut) {
         Key from = scope.span().from();
         while (from != null) {
             Window window = window(from);
+            leftOut.forEach(window.keys::remove);
             window.fetch();
             window.push();
             withheldBefore += withheld.size();

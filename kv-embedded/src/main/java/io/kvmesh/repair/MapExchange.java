@@ -1,10 +1,13 @@
 package io.kvmesh.repair;
 
 import io.kvmesh.api.KvException;
-import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.MapId;
 import io.kvmesh.model.NodeId;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -23,14 +26,37 @@ final class MapExchange {
         for (NodeId node : view.ring().members()) {
             if (!node.equals(view.self()) && view.isAlive(node)) {
                 try {
-                    ByteWriter question = MerkleMessages.request(MerkleKind.MAPS);
-                    Question.compare(seams, node, question, MerkleMessages::readMaps)
-                            .forEach(map -> create(seams, map));
+                    mapsOf(seams, node).forEach(map -> create(seams, map));
                 } catch (KvException e) {
                     LOG.debug("The maps of {} are not learned: {}", node, e.getMessage());
                 }
             }
         }
+    }
+
+    /**
+     * The maps of this member that some living member of the ring has with other types.
+     *
+     * @throws KvException if one of them does not answer
+     */
+    static List<MapDescriptor> contradicted(RepairSeams seams) {
+        ClusterView view = seams.view().get();
+        Map<MapId, MapDescriptor> found = new TreeMap<>();
+        for (NodeId node : view.ring().members()) {
+            if (!node.equals(view.self()) && view.isAlive(node)) {
+                for (MapDescriptor theirs : mapsOf(seams, node)) {
+                    MapDescriptor own = seams.engine().map(theirs.id());
+                    if (own != null && !own.equals(theirs)) {
+                        found.put(own.id(), own);
+                    }
+                }
+            }
+        }
+        return List.copyOf(found.values());
+    }
+
+    private static List<MapDescriptor> mapsOf(RepairSeams seams, NodeId node) {
+        return Question.compare(seams, node, MerkleMessages.request(MerkleKind.MAPS), MerkleMessages::readMaps);
     }
 
     private static void create(RepairSeams seams, MapDescriptor map) {

@@ -472,10 +472,12 @@ final class Compactor {
         counts.bytesWritten.add(job.bytesWritten());
         counts.recordsForgotten.add(job.recordsForgotten());
         CompactionPick.Reason reason = job.pick().reason();
-        boolean alone = reason == CompactionPick.Reason.DROPPABLE || reason == CompactionPick.Reason.EXPIRED;
+        boolean forgets = reason == CompactionPick.Reason.DELETED
+                || reason == CompactionPick.Reason.DROPPABLE
+                || reason == CompactionPick.Reason.EXPIRED;
         synchronized (monitor) {
             job.inputs().forEach(input -> inVainMicros.remove(input.tableId()));
-            if (alone) {
+            if (forgets) {
                 // Also when something was dropped: the rest has to grow old first.
                 outputs.forEach(output -> inVainMicros.put(output.tableId(), clock.wallMicros()));
             }
@@ -510,7 +512,7 @@ final class Compactor {
         try {
             merge.job.close();
             // What the manifest may name stays, and is deleted when the directory is opened again if it does not.
-            if (reason != null && !merge.named && !latch.isClosed()) {
+            if (reason != null && !merge.named) {
                 merge.job.discard(reason);
             }
         } finally {
@@ -541,7 +543,7 @@ final class Compactor {
                 return 0;
             }
             if (closing) {
-                throw new StoreClosedException("the store was closed while partitions were dropped");
+                throw new StoreClosedException("the store was closed while tables were rewritten");
             }
             long bytes = merge.job.step(STEP_BYTES_MAX);
             if (bytes == 0) {
@@ -587,6 +589,39 @@ final class Compactor {
             giveUp(
                     Objects.requireNonNull(inTheWay, "a busy table is being merged"),
                     new IOException("partitions are dropped"));
+        }
+    }
+
+    /**
+     * Begins to merge all sound tables of a map, in steps of {@link #removeSome}; merges that have some are given up.
+     *
+     * @return null if there is none
+     */
+    @Nullable
+    Running beginAll(MapStore map) throws IOException {
+        while (true) {
+            List<Running> inTheWay;
+            synchronized (monitor) {
+                inTheWay = running.stream()
+                        .filter(merge -> merge.job.map().equals(map))
+                        .toList();
+                if (inTheWay.isEmpty()) {
+                    List<TableReader> inputs = map.view().tables().stream()
+                            .filter(table -> !table.isDamaged())
+                            .toList();
+                    if (inputs.isEmpty()) {
+                        return null;
+                    }
+                    if (!fits(inputs)) {
+                        throw new IOException(blockedReason);
+                    }
+                    CompactionPick all = new CompactionPick(
+                            CompactionPick.Reason.ASKED,
+                            inputs.stream().map(TableReader::tableId).toList());
+                    return begin(map, all, inputs, pickerOf(map));
+                }
+            }
+            inTheWay.forEach(merge -> giveUp(merge, new IOException("all tables are merged")));
         }
     }
 

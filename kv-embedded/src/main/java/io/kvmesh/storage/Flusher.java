@@ -3,6 +3,7 @@ package io.kvmesh.storage;
 import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.api.StoreReadOnlyException;
 import io.kvmesh.runtime.FileSystem;
+import io.kvmesh.runtime.Invariants;
 import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
@@ -169,6 +170,24 @@ final class Flusher {
             }
             flushWaiting(position);
             return look.get();
+        } finally {
+            flushLock.unlock();
+        }
+    }
+
+    /** See {@link WriteResumption}. Nothing is appended meanwhile, since the store is read-only. */
+    void writeAllAnew() throws IOException {
+        flushLock.lock();
+        try {
+            if (closing) {
+                throw new StoreClosedException("the store was closed");
+            }
+            manifest.renew();
+            flushAll(Long.MAX_VALUE);
+            Invariants.check(setAllAside() != NOT_SET_ASIDE, "no memtable waits after a flush of all");
+            flushAll(Long.MAX_VALUE);
+            Objects.requireNonNull(log).renew();
+            dropLog();
         } finally {
             flushLock.unlock();
         }

@@ -152,7 +152,7 @@ final class Manifest implements AutoCloseable {
         }
     }
 
-    /** States these items durably and all together. After a failure no edit is taken any more. */
+    /** States these items durably and all together. After a failure no edit is taken until {@link #renew}. */
     void edit(ManifestItem... items) throws IOException {
         edit(List.of(items));
     }
@@ -182,6 +182,16 @@ final class Manifest implements AutoCloseable {
         } catch (IOException | RuntimeException e) {
             failed = true;
             throw e;
+        }
+    }
+
+    /** Begins a new file if an edit has failed. That edit is not stated then, whatever the old file has. */
+    synchronized void renew() throws IOException {
+        if (failed) {
+            state();
+            rotate();
+            failed = false;
+            torn = false;
         }
     }
 

@@ -23,7 +23,7 @@ final class MapStore {
     /** How many memtables of a map may wait for their flush, each of which a read may have to look at. */
     static final int WAITING_MEMTABLES_MAX = 4;
 
-    private final MapDescriptor descriptor;
+    private volatile MapDescriptor descriptor;
     private final Clearings.OfMap cleared;
     private final MemtableBudget budget;
     private final ReadCounts counts;
@@ -63,6 +63,11 @@ final class MapStore {
 
     void tableOptions(TableOptions changed) {
         tableOptions = changed;
+    }
+
+    /** Only while it has no cell. */
+    void redefine(MapDescriptor newDescriptor) {
+        descriptor = newDescriptor;
     }
 
     MapDescriptor descriptor() {

@@ -9,13 +9,31 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Remembers the first failure of the disk, after which the engine takes no writes for good. Safe for any thread. */
+/**
+ * Remembers the first failure of the disk, after which the engine takes no writes until {@link WriteResumption} lets
+ * it. Safe for any thread.
+ */
 final class ReadOnlyLatch {
     private static final Logger LOG = LoggerFactory.getLogger(ReadOnlyLatch.class);
 
     private record Failure(String reason, Throwable cause) {}
 
     private final AtomicReference<@Nullable Failure> failure = new AtomicReference<>();
+    private volatile Runnable onClosed = () -> {};
+
+    void whenClosed(Runnable listener) {
+        onClosed = listener;
+    }
+
+    /** Whether writes are refused for a reason that may pass. A directory that another store has taken stays lost. */
+    boolean mayOpen() {
+        Failure present = failure.get();
+        return present != null && !(present.cause instanceof LockLostException);
+    }
+
+    void open() {
+        failure.set(null);
+    }
 
     /**
      * Sets the reason if there is none yet, and returns the exception that tells of the one that counts, for those who
@@ -24,7 +42,10 @@ final class ReadOnlyLatch {
     StoreReadOnlyException close(String what, Throwable cause) {
         Failure now = new Failure(what + " failed: " + cause, cause);
         if (failure.compareAndSet(null, now)) {
+            onClosed.run();
             LOG.error("The store takes no more writes: {}", now.reason, cause);
+        } else if (cause instanceof LockLostException && mayOpen()) {
+            failure.set(now);
         }
         Failure first = failure.get();
         return toException(first != null ? first : now, Outcome.UNKNOWN);
@@ -48,7 +69,7 @@ final class ReadOnlyLatch {
     private static StoreReadOnlyException toException(Failure failure, Outcome outcome) {
         String advice = failure.cause instanceof LockLostException
                 ? "; close this store"
-                : "; reads go on; free or repair the disk, then open the store again";
+                : "; reads go on; it writes again by itself once the disk has room and works";
         return new StoreReadOnlyException(
                 "the store takes no more writes since " + failure.reason + advice, failure.cause, outcome);
     }

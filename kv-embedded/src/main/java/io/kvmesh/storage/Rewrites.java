@@ -14,8 +14,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Rewrites single tables for other reasons than merges: to drop partitions, in steps, and to repair damage. Safe for
- * any thread; one step or repair after the other, lest they give up each other's work.
+ * Rewrites tables at the wish of others: to drop partitions, in steps, to repair damage, and to merge all of a map.
+ * Safe for any thread; one step or repair after the other, lest they give up each other's work.
  */
 final class Rewrites {
     private static final Logger LOG = LoggerFactory.getLogger(Rewrites.class);
@@ -126,6 +126,20 @@ final class Rewrites {
             }
         }
         return null;
+    }
+
+    /** Merges all tables of a map in the calling thread. */
+    void mergeAll(MapStore map) throws IOException {
+        lock.lock();
+        try {
+            Running merge = compactor.beginAll(map);
+            boolean more = merge != null;
+            while (merge != null && more) {
+                more = compactor.removeSome(merge, output -> {}) > 0;
+            }
+        } finally {
+            lock.unlock();
+        }
     }
 
     /** Rewrites one table in the calling thread. */

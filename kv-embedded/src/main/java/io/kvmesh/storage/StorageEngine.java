@@ -32,6 +32,7 @@ import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.OptionalLong;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Consumer;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -87,6 +88,7 @@ public final class StorageEngine implements AutoCloseable {
     private final WritePath writes;
     private final Object mapCreation = new Object();
     private final Object closing = new Object();
+    private volatile Consumer<MapDescriptor> onRedefined = map -> {};
     private volatile boolean closed;
 
     private StorageEngine(StorageConfig config, Clock clock, Scheduler scheduler, StorageOpening opening) {
@@ -135,6 +137,7 @@ public final class StorageEngine implements AutoCloseable {
             StorageConfig config, FileSystem files, Clock clock, Scheduler scheduler, RandomSource random) {
         StorageOpening opening = new StorageOpening(config, files, clock, scheduler, random);
         StorageEngine engine = new StorageEngine(config, clock, scheduler, opening);
+        WriteResumption.watch(config, opening, scheduler);
         if (opening.flushAdvised) {
             engine.rotateAll();
         }
@@ -202,6 +205,32 @@ public final class StorageEngine implements AutoCloseable {
         }
     }
 
+    /** As {@link #createMap}, but a map of this name that has no cell here gets the new types. */
+    public void adoptMap(MapDescriptor map) {
+        MapDescriptor known = map(map.id());
+        if (known != null && !known.equals(map)) {
+            onRedefined.accept(map);
+        }
+        synchronized (mapCreation) {
+            ensureOpen();
+            MapStore present = maps.find(map.id());
+            if (present != null
+                    && !present.descriptor().equals(map)
+                    && present.view().tables().isEmpty()
+                    && present.view().waiting().isEmpty()
+                    && present.view().active().isEmpty()) {
+                choices.state(new ManifestItem.MapCreated(map), "the map '" + map.name() + "'");
+                present.redefine(map);
+            }
+            createMap(map);
+        }
+    }
+
+    /** The listener is told before {@link #adoptMap} gives a map other types. */
+    public void beforeOtherTypes(Consumer<MapDescriptor> listener) {
+        onRedefined = listener;
+    }
+
     /** Chooses durably how the tables of a map are merged. No effect if that is how it is. */
     public void chooseCompaction(MapId map, Compaction policy) {
         synchronized (mapCreation) {
@@ -250,6 +279,19 @@ public final class StorageEngine implements AutoCloseable {
         ensureOpen();
         compactor.schedule();
         log.trim();
+    }
+
+    /** See {@link io.kvmesh.api.Admin#compact}. */
+    public void mergeAll(MapId map) {
+        flush();
+        MapStore store = require(map);
+        try {
+            rewrites.mergeAll(store);
+        } catch (IOException e) {
+            throw new StoreException(
+                    "the tables of map '" + store.descriptor().name() + "' were not merged: " + e.getMessage(), e);
+        }
+        ensureOpen();
     }
 
     /** As {@link #dropPartitions(BitSet)}, of the partitions from a first to a last one. */
@@ -655,7 +697,7 @@ public final class StorageEngine implements AutoCloseable {
         long end = logEnd();
         log.finish();
         if (!latch.isClosed()) {
-            manifest.edit(new ManifestItem.LogEnded(opening.firstSegmentId, end));
+            manifest.edit(new ManifestItem.LogEnded(log.firstSegmentId(), end));
         }
     }
 

@@ -67,8 +67,7 @@ final class StorageOpening {
     final CommitLog log;
     /** Where the log of earlier openings ended. */
     final long recoveredLogPosition;
-    /** The first segment of the log that this opening writes. */
-    final int firstSegmentId;
+
     /** Whether what was recovered from the log should soon be in SSTables. */
     final boolean flushAdvised;
 
@@ -108,7 +107,7 @@ final class StorageOpening {
             LogRecovery recovery = replay();
             loadClearings();
             recoveredLogPosition = recovery.endPosition();
-            firstSegmentId = recovery.nextSegmentId();
+
             log = startLog(recovery);
             log.deleteLater(recovery.leftovers());
             flusher.attach(log);
@@ -243,7 +242,7 @@ final class StorageOpening {
                 config.durability(),
                 appendLock,
                 recovery.segments(),
-                firstSegmentId);
+                recovery.nextSegmentId());
     }
 
     /** Snapshots and backups of the store that is being opened. */

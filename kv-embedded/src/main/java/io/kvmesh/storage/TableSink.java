@@ -69,10 +69,10 @@ final class TableSink {
         present.finish();
         bytesWritten += written.positionBytes();
         written.close();
-        writer = null;
-        file = null;
         files.rename(tableFiles.temporary(tableId), tableFiles.table(tableId));
         finished.add(tableId);
+        writer = null;
+        file = null;
     }
 
     /** Ends the last table, makes the names of all durable, and opens them. */

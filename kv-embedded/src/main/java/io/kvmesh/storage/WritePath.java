@@ -109,10 +109,12 @@ final class WritePath {
         appendLock.lock();
         try {
             ensureOpen.run();
-            if (gate != null && !gate.admits(mutation)) {
+            // Before the gate, which takes note of what it admits.
+            Applied refused = refuseNow();
+            if (refused == null && gate != null && !gate.admits(mutation)) {
                 return false;
             }
-            applied = apply(map, frame, mutation);
+            applied = refused != null ? refused : apply(map, frame, mutation);
         } finally {
             appendLock.unlock();
             frame.release();
@@ -148,12 +150,13 @@ final class WritePath {
         appendLock.lock();
         try {
             ensureOpen.run();
-            for (int i = 0; i < batch.size(); i++) {
+            Applied refused = refuseNow();
+            for (int i = 0; refused == null && i < batch.size(); i++) {
                 if (!gate.admits(batch.get(i))) {
                     return false;
                 }
             }
-            applied = applyAll(map, frame, batch, bytes);
+            applied = refused != null ? refused : applyAll(map, frame, batch, bytes);
         } finally {
             appendLock.unlock();
             frame.release();
@@ -202,10 +205,7 @@ final class WritePath {
 
     /** Has all memory before anything changes, so that an error leaves nothing of the write, or all of it. */
     private Applied apply(MapStore map, LogFrame frame, Mutation mutation) {
-        Applied refused = refuseIfFull();
-        if (refused != null) {
-            return refused;
-        }
+
         map.prepare(mutation.key(), mutation.cell());
         Applied failed = append(frame, sizeBytes(mutation));
         if (failed != null) {
@@ -219,10 +219,7 @@ final class WritePath {
 
     /** After an error, as for lack of memory, the log has all records of the batch, and the map some of them. */
     private Applied applyAll(MapStore map, LogFrame frame, List<Mutation> batch, long bytes) {
-        Applied refused = refuseIfFull();
-        if (refused != null) {
-            return refused;
-        }
+
         Applied failed = append(frame, bytes);
         if (failed != null) {
             return failed;
@@ -238,8 +235,12 @@ final class WritePath {
         return Applied.CLEAN;
     }
 
-    /** Why the memtables take nothing; null if they do. */
-    private @Nullable Applied refuseIfFull() {
+    /** Why nothing is taken; null if it is. The caller holds the append lock. */
+    private @Nullable Applied refuseNow() {
+        KvException readOnly = latch.refusal();
+        if (readOnly != null) {
+            return new Applied(readOnly, null);
+        }
         if (!budget.isExhausted()) {
             return null;
         }

@@ -4,9 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.Durability;
+import io.kvmesh.api.KvException;
 import io.kvmesh.api.MemberState;
 import io.kvmesh.api.OverloadedException;
 import io.kvmesh.api.ReadTimeoutException;
+import io.kvmesh.api.StoreReadOnlyException;
 import io.kvmesh.api.UnavailableException;
 import io.kvmesh.api.WriteTimeoutException;
 import io.kvmesh.codec.ByteReader;
@@ -199,7 +201,11 @@ class ChangingRingTest {
         acknowledge(round(0), THREE, FOUR);
         round(0).onReply(ONE, RecordingMessenger.refusal(Refusal.READ_ONLY, "disk is full"));
         round(0).onReply(TWO, RecordingMessenger.refusal(Refusal.READ_ONLY, "disk is full"));
-        assertThat(operation.failureNow()).isInstanceOf(WriteTimeoutException.class);
+
+        assertThat(operation.failureNow())
+                .isInstanceOfSatisfying(
+                        StoreReadOnlyException.class,
+                        failure -> assertThat(failure.outcome()).isEqualTo(KvException.Outcome.UNKNOWN));
     }
 
     @Test

@@ -351,6 +351,6 @@ final class RepairMesh implements AutoCloseable {
     }
 
     HandOver.Result handOver(Member from, int partition, HandOver.Origin origin) {
-        return HandOver.run(from.seams, from.history, partition, origin);
+        return HandOver.run(from.seams, from.history, partition, origin, List.of());
     }
 }

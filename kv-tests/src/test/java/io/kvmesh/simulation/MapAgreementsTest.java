@@ -10,7 +10,10 @@ import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.SimMember;
 import io.kvmesh.testkit.junit.KvSim;
 import java.time.Duration;
+import java.util.Map;
 import java.util.Objects;
+import java.util.TreeMap;
+import org.junit.jupiter.api.Test;
 
 /** What all members go by once one of them has opened a map, and what becomes of it when it is dropped. */
 class MapAgreementsTest {
@@ -113,5 +116,38 @@ class MapAgreementsTest {
         cluster.runFor(Duration.ofSeconds(20));
         assertThatThrownBy(() -> wrong.get("b")).isInstanceOf(IllegalStateException.class);
         assertThat(right.get("b")).isEqualTo("two");
+    }
+
+    @Test
+    void aMapThatTheOlderRingHasWithOtherTypesComesUnderAnotherName() {
+        try (SimCluster cluster = SimCluster.of(4).seed(5)) {
+            cluster.network().halves();
+            cluster.members().forEach(SimMember::start);
+            cluster.settle();
+            KvMap<String, String> older = cluster.member(0).store().map("m", String.class, String.class);
+            older.set("k", "text");
+            KvMap<String, Long> younger = cluster.member(3).store().map("m", String.class, Long.class);
+            for (long i = 0; i < 100; i++) {
+                younger.set("cleared" + i, i);
+            }
+            younger.clear();
+            younger.set("k", 7L);
+
+            cluster.network().heal();
+            cluster.awaitAllAlive();
+            cluster.settle();
+
+            String aside = cluster.member(0).store().maps().get(1);
+            assertThat(aside).matches("m\\.other-[0-9a-f]{8}");
+            assertThatThrownBy(() -> younger.get("k")).hasMessageContaining(aside);
+            assertThat(older.get("k")).isEqualTo("text");
+            for (SimMember member : cluster.members()) {
+                assertThat(new TreeMap<>(member.store().map("m", String.class, String.class)))
+                        .isEqualTo(Map.of("k", "text"));
+                assertThat(new TreeMap<>(member.store().map(aside, String.class, Long.class)))
+                        .isEqualTo(Map.of("k", 7L));
+            }
+            cluster.finish();
+        }
     }
 }

@@ -25,6 +25,10 @@ public record CompactionPick(Reason reason, List<Long> tableIds) {
         WINDOW,
         /** Too much of a table can be dropped. */
         DROPPABLE,
+        /** Deletions in some of them hide much of the others. */
+        DELETED,
+        /** Somebody has asked for it. */
+        ASKED,
         /** It has partitions that are given up. */
         DROPPED
     }

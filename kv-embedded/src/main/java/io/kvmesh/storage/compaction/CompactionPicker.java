@@ -19,6 +19,7 @@ import java.util.function.LongPredicate;
  *       tables over one partition is merged, if those are as many as the options allow.
  *   <li>With windows, the tables of a window that has passed are merged.
  *   <li>A table of which much can be dropped is rewritten alone.
+ *   <li>Tables of old deletions are merged with the older tables below them, if they may hide a fifth of those.
  * </ol>
  *
  * Tables that are being merged already are left out: what is chosen is disjoint from what runs.
@@ -51,7 +52,8 @@ public final class CompactionPicker {
         return expired(all, free, limits, nowMicros)
                 .or(() -> overlapping(free))
                 .or(() -> passedWindow(free, nowMicros))
-                .or(() -> droppable(all, free, isRewritable, limits, nowMicros));
+                .or(() -> droppable(all, free, isRewritable, limits, nowMicros))
+                .or(() -> deleted(free, isRewritable, limits));
     }
 
     /** The level that a table belongs to. */
@@ -182,6 +184,38 @@ public final class CompactionPicker {
                     && isRewritable.test(table.tableId())
                     && hidesNothing(table, table.timestampMicrosMin(), all)) {
                 return Optional.of(new CompactionPick(Reason.DROPPABLE, List.of(table.tableId())));
+            }
+        }
+        return Optional.empty();
+    }
+
+    /** Deletions are small, so their tables would hardly ever reach the level of the records that they hide. */
+    private static Optional<CompactionPick> deleted(
+            List<TableFacts> free, LongPredicate isRewritable, PurgeLimits limits) {
+        List<TableFacts> deleting = free.stream()
+                .filter(table -> table.tombstones() >= CompactionOptions.DROPPABLE_SHARE * table.records()
+                        && table.timestampMicrosMin() < purgeableBefore(table, limits)
+                        && isRewritable.test(table.tableId()))
+                .toList();
+        for (TableFacts table : deleting) {
+            List<TableFacts> below = free.stream()
+                    .filter(other -> other.overlaps(table) && other.timestampMicrosMin() <= table.timestampMicrosMax())
+                    .toList();
+            long deletions = below.stream()
+                    .filter(deleting::contains)
+                    .mapToLong(TableFacts::tombstones)
+                    .sum();
+            long values = below.stream()
+                    .mapToLong(other -> other.records() - other.tombstones())
+                    .sum();
+            if (below.size() > 1 && deletions >= CompactionOptions.DROPPABLE_SHARE * values) {
+                List<Long> inputs = below.stream()
+                        .sorted(Comparator.<TableFacts, Boolean>comparing(other -> !other.equals(table))
+                                .thenComparingInt(TableFacts::firstPartition))
+                        .limit(CompactionOptions.INPUTS_MAX)
+                        .map(TableFacts::tableId)
+                        .toList();
+                return Optional.of(new CompactionPick(Reason.DELETED, inputs));
             }
         }
         return Optional.empty();

@@ -44,7 +44,10 @@ public final class CommitLog {
     private final NodeId node;
     private final int segmentBytes;
     private final Durability durability;
-    private final int firstSegmentId;
+
+    /** Where this opening began, or the log was last renewed. */
+    private volatile int firstSegmentId;
+
     private final ReentrantLock appendLock;
     /** Taken before the append lock; held while files are synced, closed or deleted. */
     private final ReentrantLock syncLock = new ReentrantLock();
@@ -136,6 +139,41 @@ public final class CommitLog {
         return frame.length();
     }
 
+    /**
+     * Goes on after a failure, in a new segment that recovery takes for that of a new opening. What the earlier ones
+     * hold must be in SSTables: it may never reach the disk.
+     */
+    public void renew() throws IOException {
+        syncLock.lock();
+        appendLock.lock();
+        prepareLock.lock();
+        try {
+            appendFailed = true;
+            segments.ensureCapacity(segments.size() + 2);
+            if (prepared != null) {
+                segments.add(prepared);
+                prepared = null;
+            }
+            prepareRequested = false;
+            firstSegmentId = createdSegmentId + 1;
+            active = create(Math.min(segmentBytes, FIRST_SEGMENT_BYTES_MAX));
+            segments.add(active);
+            active.sync();
+            syncedPosition = active.endPosition();
+            appendFailed = false;
+            syncFailed = false;
+        } finally {
+            prepareLock.unlock();
+            appendLock.unlock();
+            syncLock.unlock();
+        }
+    }
+
+    /** The first of the segments that recovery takes for those of one opening. */
+    public int firstSegmentId() {
+        return firstSegmentId;
+    }
+
     /** Where the next frame will stand. The caller holds the append lock. */
     public long endPosition() {
         return active.endPosition();
@@ -224,7 +262,7 @@ public final class CommitLog {
     }
 
     /**
-     * Makes everything appended before the call durable. An exception is final: the log must not be used any more. Once
+     * Makes everything appended before the call durable. After an exception the log must be renewed. Once
      * the files are released there is nothing left to do, as {@link #finish} has done it.
      */
     public void sync() throws IOException {
