@@ -23,6 +23,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
@@ -79,6 +80,9 @@ final class AtomicCallers {
     /** Each as often as it is likely. */
     private final List<Method> methods = new ArrayList<>(List.of(Method.values()));
 
+    /** The members on which no call begins. */
+    private final Set<Integer> avoided;
+
     private final RandomSource random;
     private final Map<String, List<Attempt>> attempts = new TreeMap<>();
     private final List<Attempt> clearings = new ArrayList<>();
@@ -94,7 +98,9 @@ final class AtomicCallers {
      * @param races see {@link Scenario#races}
      * @param clocksAreClose only then it is known when a value ends, and some do
      */
-    AtomicCallers(SimCluster cluster, boolean races, boolean clocksAreClose, RandomSource random) {
+    AtomicCallers(
+            SimCluster cluster, boolean races, boolean clocksAreClose, Set<Integer> avoided, RandomSource random) {
+        this.avoided = avoided;
         this.cluster = cluster;
         this.races = races;
         // A clearing that fails may explain any value that is lost later.
@@ -184,7 +190,7 @@ final class AtomicCallers {
 
     private @Nullable SimThread begin(int caller) {
         List<SimMember> callable = cluster.running().stream()
-                .filter(member -> member.isOpen() && !member.isPaused())
+                .filter(member -> member.isOpen() && !member.isPaused() && !avoided.contains(member.index()))
                 .toList();
         if (callable.isEmpty()) {
             return null;
@@ -194,7 +200,7 @@ final class AtomicCallers {
     }
 
     private void call(SimMember member) {
-        while (!stopped && member.isOpen()) {
+        while (!stopped && member.isOpen() && !avoided.contains(member.index())) {
             if (random.chance(clearShare)) {
                 clear(member);
             }

@@ -19,6 +19,7 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.function.Function;
@@ -41,6 +42,10 @@ final class Callers {
     private final SimCluster cluster;
     private final RunSettings settings;
     private final MapSpec<String, String> spec;
+
+    /** The members on which no call begins. */
+    private final Set<Integer> avoided;
+
     private final RandomSource random;
     private final History history = new History();
     private final KnownRings rings;
@@ -51,7 +56,8 @@ final class Callers {
     private boolean stopped;
 
     /** @param ringChanges whether members may come and go */
-    Callers(SimCluster cluster, RunSettings settings, boolean ringChanges, RandomSource random) {
+    Callers(SimCluster cluster, RunSettings settings, boolean ringChanges, Set<Integer> avoided, RandomSource random) {
+        this.avoided = avoided;
         this.cluster = cluster;
         this.settings = settings;
         this.ringChanges = ringChanges;
@@ -159,7 +165,7 @@ final class Callers {
             return;
         }
         List<SimMember> callable = cluster.running().stream()
-                .filter(member -> member.isOpen() && !member.isPaused())
+                .filter(member -> member.isOpen() && !member.isPaused() && !avoided.contains(member.index()))
                 .toList();
         if (callable.isEmpty()) {
             turn.next();

@@ -13,6 +13,7 @@ import io.kvmesh.storage.StorageConfig;
 import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.SimMember;
+import io.kvmesh.testkit.history.Violation;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -25,7 +26,37 @@ import org.jspecify.annotations.Nullable;
 
 /** Looks at members from outside and inside at the end of a run. Confined to the simulation's thread. */
 final class EndStates {
+    /** With fewer partitions or tokens, shares are too coarse to be even. */
+    private static final int EVEN_PARTITIONS_MIN = 128;
+
+    private static final int EVEN_VNODES_MIN = 16;
+    private static final double SHARE_TO_MEAN_MAX = 1.25;
+
     private EndStates() {}
+
+    /** The members that hold much more than their share. */
+    static List<Violation> imbalance(SimCluster cluster, RunSettings settings) {
+        if (settings.partitions() < EVEN_PARTITIONS_MIN
+                || settings.vnodes() < EVEN_VNODES_MIN
+                || cluster.members().stream()
+                                .map(member -> member.config().dataCenter())
+                                .distinct()
+                                .count()
+                        > 1) {
+            return List.of();
+        }
+        List<MemberInfo> members = cluster.running().get(0).store().admin().members();
+        double mean =
+                members.stream().mapToDouble(MemberInfo::ownership).average().orElseThrow();
+        return members.stream()
+                .filter(member -> member.ownership() > SHARE_TO_MEAN_MAX * mean)
+                .map(member -> new Violation(
+                        "ReplicasAreSpread",
+                        share(member) + " is far above the mean of " + mean,
+                        cluster.loop().nowNanos(),
+                        List.of()))
+                .toList();
+    }
 
     /** The numbers of the members that hold each key, as the ring has it now. */
     static Map<String, List<Integer>> replicasOf(SimCluster cluster, Collection<String> keys) {

@@ -39,7 +39,7 @@ final class ErrorLog extends AppenderBase<ILoggingEvent> implements AutoCloseabl
      * @param isOfDeadProcess whether the code that logs belongs to a process that has crashed: what that says on its
      *     way out, nobody would see
      */
-    private record Simulation(long thread, BooleanSupplier isOfDeadProcess) {}
+    private record Simulation(long thread, BooleanSupplier isOfDeadProcess, Level kept) {}
 
     private ErrorLog(Logger root) {
         this.root = root;
@@ -58,7 +58,7 @@ final class ErrorLog extends AppenderBase<ILoggingEvent> implements AutoCloseabl
         log.setContext(context);
         log.start();
         log.appendersBefore.forEach(root::detachAppender);
-        root.setLevel(Level.ERROR);
+        root.setLevel(Level.WARN);
         root.addAppender(log);
         return log;
     }
@@ -75,13 +75,13 @@ final class ErrorLog extends AppenderBase<ILoggingEvent> implements AutoCloseabl
     /** Tells a listener from now on what is logged at this level and above; nobody any more if it is null. */
     void listen(Level level, @Nullable Consumer<ILoggingEvent> newListener) {
         listener = newListener;
-        root.setLevel(newListener == null ? Level.ERROR : level);
+        root.setLevel(newListener == null ? Level.WARN : level);
     }
 
-    /** A simulation begins in this thread. */
-    void begin(BooleanSupplier isOfDeadProcess) {
+    /** A simulation begins in this thread, in which what is logged at a level or above counts as an error. */
+    void begin(BooleanSupplier isOfDeadProcess, Level kept) {
         takeErrors();
-        SIMULATION.set(new Simulation(Thread.currentThread().getId(), isOfDeadProcess));
+        SIMULATION.set(new Simulation(Thread.currentThread().getId(), isOfDeadProcess, kept));
     }
 
     /** The errors of the simulation in this thread since the last call. */
@@ -96,10 +96,10 @@ final class ErrorLog extends AppenderBase<ILoggingEvent> implements AutoCloseabl
         if (told != null) {
             told.accept(event);
         }
-        if (!event.getLevel().isGreaterOrEqual(Level.ERROR)) {
+        Simulation known = SIMULATION.get();
+        if (!event.getLevel().isGreaterOrEqual(known == null ? Level.ERROR : known.kept())) {
             return;
         }
-        Simulation known = SIMULATION.get();
         if (known != null && known.isOfDeadProcess().getAsBoolean()) {
             return;
         }

@@ -140,9 +140,7 @@ final class Nemesis {
             if (member.isPaused()) {
                 resume(member);
             }
-            if (needsRestart(member)
-                    || (member.isOpen() && isLeaving(member))
-                    || (disks.hasHurtTables(member) && member.isAlive())) {
+            if ((member.isOpen() && isLeaving(member)) || (disks.hasHurtTables(member) && member.isAlive())) {
                 // What is damaged beside the blocks of a table is found when it is opened.
                 kill(member);
             }
@@ -273,7 +271,8 @@ final class Nemesis {
                 }
             }
         }
-        if (needsRestart(member)) {
+        // Every other time an operator does not wait for the member to write again by itself.
+        if (fault.number() % 2 == 0 && isReadOnly(member)) {
             kill(member);
         }
         startAgain(fault, member);
@@ -319,7 +318,7 @@ final class Nemesis {
         }
     }
 
-    private static boolean hasLeft(SimMember member) {
+    static boolean hasLeft(SimMember member) {
         return member.store().admin().members().stream()
                 .anyMatch(info -> info.local() && info.standing() == MemberStanding.NONE);
     }
@@ -329,8 +328,7 @@ final class Nemesis {
         (all ? cluster.members() : List.of(member)).forEach(this::start);
     }
 
-    /** A member whose disk failed serves reads only until an operator starts it again. */
-    private static boolean needsRestart(SimMember member) {
+    private static boolean isReadOnly(SimMember member) {
         return member.isOpen() && !member.isPaused() && member.store().health().status() == Health.Status.READ_ONLY;
     }
 

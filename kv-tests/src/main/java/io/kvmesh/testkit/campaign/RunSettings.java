@@ -76,10 +76,43 @@ record RunSettings(
             members = Math.max(members, Math.min(MEMBERS_MAX, replicationFactor + 1 + members / 2));
         }
         RunSettings drawn = draw(random, callers, members, replicationFactor);
+        if (scenario.equals(Scenario.ERRANDS)) {
+            return drawn.withErrands(random);
+        }
         if (scenario.races()) {
             return drawn.withRaces(random, scenario);
         }
         return scenario.repairs() ? drawn.withRepairs(random) : drawn;
+    }
+
+    /** One partition, which takes many pages, and memtables whose leaves divide. */
+    private RunSettings withErrands(RandomSource random) {
+        return new RunSettings(
+                4 + random.nextInt(2),
+                3,
+                1,
+                vnodes,
+                64L << 10 << random.nextInt(3),
+                64 << 10,
+                4_096,
+                256 << 10,
+                VALUE_BYTES_REPAIRED_MAX,
+                durability,
+                syncInterval,
+                Duration.ofSeconds(2),
+                gossipInterval,
+                List.of(ConsistencyLevel.QUORUM),
+                keys,
+                callers,
+                thinkTime,
+                readShare,
+                deleteShare,
+                Duration.ZERO,
+                Duration.ofNanos(SYNC_NANOS_MIN),
+                compaction,
+                Duration.ofHours(1),
+                slowness,
+                new Upkeep(random.chance(0.5), Duration.ZERO, 256L << 10 << random.nextInt(6)));
     }
 
     /** A small ring with three copies, and little else to do than the races. */

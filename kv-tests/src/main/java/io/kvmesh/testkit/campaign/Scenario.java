@@ -89,13 +89,18 @@ record Scenario(
                     FaultKind.ISOLATION)
             .withRepairs();
 
+    /** Its faults are those of {@link Errands}, and of no plan. */
+    static final Scenario ERRANDS =
+            of("errands", "large maps; rolling restarts, restores, older copies, a second ring");
+
     private static final List<Scenario> RACES = List.of(ATOMIC, ATOMIC_POWER, ATOMIC_MEMBERS, ATOMIC_REPAIR);
     private static final List<Scenario> WITHOUT_REPAIRS =
             List.of(CALM, NETWORK, PROCESSES, POWER, VOTES, DISKS, LOSSES, CLOCKS, EVERYTHING, TABLES, MEMBERS);
-    private static final List<Scenario> ALL = Stream.of(WITHOUT_REPAIRS, List.of(REPAIR), RACES)
+    private static final List<Scenario> ALL = Stream.of(WITHOUT_REPAIRS, List.of(REPAIR, ERRANDS), RACES)
             .flatMap(List::stream)
             .toList();
     private static final double RACES_SHARE = 0.2;
+    private static final double ERRANDS_SHARE = 0.04;
     private static final double REPAIRS_SHARE = 0.1;
 
     private static Scenario of(String name, String description, Group... groups) {
@@ -132,6 +137,8 @@ record Scenario(
         if (random.chance(REPAIRS_SHARE)) {
             return REPAIR;
         }
-        return random.chance(RACES_SHARE) ? RACES.get(random.nextInt(RACES.size())) : drawn;
+        return random.chance(RACES_SHARE)
+                ? RACES.get(random.nextInt(RACES.size()))
+                : random.chance(ERRANDS_SHARE) ? ERRANDS : drawn;
     }
 }

@@ -61,6 +61,8 @@ final class SeedRun {
     private final ErrorLog errorLog;
     private final List<Violation> brokenPromises = new ArrayList<>();
     private final Set<Integer> newcomers = new TreeSet<>();
+    private final Set<Integer> avoided = new TreeSet<>();
+    private boolean filledDisk;
     private @Nullable Callers callers;
     private @Nullable Nemesis nemesis;
 
@@ -81,8 +83,15 @@ final class SeedRun {
     }
 
     private KvConfig.Builder configure(int index, KvConfig.Builder builder) {
+        if (hasErrands()) {
+            return builder.rack("rack-" + index % Errands.RACKS);
+        }
         builder.dataCenter(settings.dataCenterOf(index, seed));
         return newcomers.contains(index) ? Nemesis.welcome(builder, settings.members()) : builder;
+    }
+
+    private boolean hasErrands() {
+        return scenario.equals(Scenario.ERRANDS);
     }
 
     /**
@@ -120,7 +129,7 @@ final class SeedRun {
     }
 
     private SeedResult run() {
-        errorLog.begin(this::isOfDeadProcess);
+        errorLog.begin(this::isOfDeadProcess, scenario.equals(Scenario.CALM) ? Level.WARN : Level.ERROR);
         List<Violation> violations = new ArrayList<>();
         try {
             Evidence evidence = play();
@@ -169,23 +178,29 @@ final class SeedRun {
         cluster.start();
         List<String> keys =
                 IntStream.range(0, settings.keys()).mapToObj(Callers::key).toList();
-        Callers load = new Callers(cluster, settings, plan.changesRing(), random.split());
+        Callers load = new Callers(cluster, settings, plan.changesRing(), avoided, random.split());
         Nemesis faults = new Nemesis(cluster, settings, plan, newcomers, random.split());
         Repairs repairs =
                 new Repairs(cluster, settings, scenario.races() ? AtomicCallers.MAP : Callers.MAP, random.split());
         AtomicCallers changes =
-                new AtomicCallers(cluster, scenario.races(), !plan.has(FaultKind.CLOCK_JUMP), random.split());
+                new AtomicCallers(cluster, scenario.races(), !plan.has(FaultKind.CLOCK_JUMP), avoided, random.split());
         callers = load;
         nemesis = faults;
         MissedWrites hints = new MissedWrites(cluster, plan, settings);
-        if (hints.isPossible()) {
+        if (hints.isPossible() && !hasErrands()) {
             // Or else what a lost hint would have brought is written once more before anybody looks.
             cluster.loop().after(settings.faultTime().minus(HINTS_ONLY_TIME), load::stop);
         }
         load.start();
         changes.start();
         repairs.start();
-        faults.rage();
+        if (hasErrands()) {
+            Errands errands = new Errands(cluster, settings, avoided, random.split());
+            brokenPromises.addAll(errands.run(load.history()));
+            filledDisk = errands.hasFilledDisk();
+        } else {
+            faults.rage();
+        }
         load.stop();
         changes.stop();
         repairs.stop();
@@ -199,9 +214,22 @@ final class SeedRun {
         if (faults.hurtTables()) {
             awaitRepair(faults, load, keys);
         }
-        brokenPromises.addAll(hints.find(load.history(), EndStates.replicasOf(cluster, keys)));
+        if (!hasErrands()) {
+            brokenPromises.addAll(hints.find(load.history(), EndStates.replicasOf(cluster, keys)));
+        }
         if (settings.upkeep().repairs()) {
             brokenPromises.addAll(repairs.finish(load, keys));
+        }
+        return conclude(load, faults, changes, keys);
+    }
+
+    /** Reads all keys a last time, and stops the members. */
+    private Evidence conclude(Callers load, Nemesis faults, AtomicCallers changes, List<String> keys) {
+        // Through changing majorities first, which a read at ALL would make equal.
+        readAll(load, keys, ConsistencyLevel.QUORUM);
+        readAll(load, keys, ConsistencyLevel.QUORUM);
+        if (!plan.changesRing() && !faults.losses().isAny()) {
+            brokenPromises.addAll(EndStates.imbalance(cluster, settings));
         }
         long finalSinceNanos = cluster.loop().nowNanos();
         boolean whole = !faults.losses().isBeyondPower();
@@ -266,7 +294,7 @@ final class SeedRun {
         cluster.stop();
         Map<String, Map<Integer, String>> cells = whole ? EndStates.cells(cluster, replicas, settings) : Map.of();
         List<String> errors = errorLog.takeErrors();
-        boolean excused = faults.hurtDisks();
+        boolean excused = faults.hurtDisks() || filledDisk;
         return new EndState(
                 atNanos,
                 rings,

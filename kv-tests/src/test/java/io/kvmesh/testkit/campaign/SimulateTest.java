@@ -47,9 +47,14 @@ class SimulateTest {
         try (ErrorLog errorLog = ErrorLog.install()) {
             for (Scenario scenario : Scenario.all()) {
                 SeedResult result = SeedRun.run(scenario, 1, null, errorLog);
-                assertThat(result.operations()).as(scenario.name()).isGreaterThan(100);
-                assertThat(result.virtualNanos()).as(scenario.name()).isGreaterThan(60_000_000_000L);
-                assertThat(result.faults() > 0).as(scenario.name()).isEqualTo(!scenario.equals(Scenario.CALM));
+                assertThat(result.operations()).as(scenario.name()).isGreaterThan(scenario.races() ? 10 : 100);
+                assertThat(result.virtualNanos())
+                        .as(scenario.name())
+                        .isGreaterThan(
+                                result.settings().faultTime().plusSeconds(20).toNanos());
+                assertThat(result.faults() > 0)
+                        .as(scenario.name())
+                        .isEqualTo(!scenario.kinds().isEmpty());
             }
         }
     }

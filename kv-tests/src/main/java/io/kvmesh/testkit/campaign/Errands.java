@@ -1,0 +1,421 @@
+package io.kvmesh.testkit.campaign;
+
+import io.kvmesh.KvStore;
+import io.kvmesh.api.Admin;
+import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.api.KvException;
+import io.kvmesh.api.KvMap;
+import io.kvmesh.api.RepairResult;
+import io.kvmesh.runtime.RandomSource;
+import io.kvmesh.testkit.DiskImage;
+import io.kvmesh.testkit.LinkSettings;
+import io.kvmesh.testkit.SimCluster;
+import io.kvmesh.testkit.SimMember;
+import io.kvmesh.testkit.SimThread;
+import io.kvmesh.testkit.history.History;
+import io.kvmesh.testkit.history.Operation;
+import io.kvmesh.testkit.history.OperationResult;
+import io.kvmesh.testkit.history.Violation;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.stream.Collectors;
+
+/**
+ * What operators do to a mesh that is in use and has large maps, one errand after the other. Confined to the
+ * simulation's thread.
+ *
+ * <p>An errand concerns one member at a time, which callers avoid meanwhile. So a majority of each key's replicas is
+ * always well, nearly all calls must succeed, and the large maps must be whole through every member afterwards.
+ */
+final class Errands {
+    static final int RACKS = 3;
+
+    private static final int ERRANDS = 3;
+
+    /** More keys and bytes than fit into a page of a scan, a stream or a comparison. */
+    private static final int KEYS = 1_200;
+
+    private static final int VALUE_CHARS = 250;
+    private static final Duration LIMIT = Duration.ofMinutes(10);
+    private static final Duration OUTAGE_MAX = Duration.ofSeconds(15);
+    private static final Path REPOSITORY = Path.of("/sim/repository");
+
+    /**
+     * A write that meets another one, or a change of the ring, may not learn what became of it without all replicas.
+     */
+    private static final double FAILED_SHARE_MAX = 0.01;
+
+    private final SimCluster cluster;
+    private final RunSettings settings;
+    private final Set<Integer> avoided;
+    private final RandomSource random;
+
+    /** What each large map must hold. */
+    private final Map<String, Map<Integer, String>> expected = new TreeMap<>();
+
+    private final List<Violation> violations = new ArrayList<>();
+    private int fillings;
+    private boolean filledDisk;
+
+    private enum Errand {
+        OUTAGE,
+        ROLLING_RESTART,
+        RESTORE,
+        OLDER_COPY,
+        SECOND_RING,
+        COMPARISON,
+        HALF_DELETION,
+        RESTART_IN_BALLOTS,
+        CLEARING_IN_BALLOT
+    }
+
+    /** @param avoided the members that callers leave alone; told by this */
+    Errands(SimCluster cluster, RunSettings settings, Set<Integer> avoided, RandomSource random) {
+        this.cluster = cluster;
+        this.settings = settings;
+        this.avoided = avoided;
+        this.random = random;
+    }
+
+    /** Whether a member had a reason to log an error. */
+    boolean hasFilledDisk() {
+        return filledDisk;
+    }
+
+    /** Runs some errands, and returns the promises that were broken. */
+    List<Violation> run(History calls) {
+        fill(cluster.member(0), "first");
+        fill(cluster.member(1), "second");
+        for (int i = 0; i < ERRANDS && violations.isEmpty(); i++) {
+            Errand errand = Errand.values()[random.nextInt(Errand.values().length)];
+            List<SimMember> replicas = replicasOf("first", 0);
+            Collections.rotate(replicas, random.nextInt(replicas.size()));
+            cluster.loop().note(errand + " of m" + replicas.get(0).index());
+            run(errand, replicas.get(0), replicas.get(1), replicas.get(2));
+            awaitWell();
+            checkMaps(errand);
+        }
+        List<String> failed = calls.operations().stream()
+                .filter(call -> call.result() != OperationResult.DONE && call.result() != OperationResult.OPEN)
+                .map(Operation::toString)
+                .toList();
+        check(
+                failed.size() <= 1 + FAILED_SHARE_MAX * calls.operations().size(),
+                "CallsSucceedWithAMajority",
+                failed.size() + " of " + calls.operations().size() + " calls failed, such as "
+                        + failed.stream().findFirst().orElse(""));
+        return violations;
+    }
+
+    private void run(Errand errand, SimMember member, SimMember second, SimMember third) {
+        switch (errand) {
+            case OUTAGE -> outage(member);
+            case ROLLING_RESTART -> restartWhoIsSafe(member, second);
+            case RESTORE -> restore(member, second);
+            case OLDER_COPY -> startOlderCopy(member, second);
+            case SECOND_RING -> {
+                miss(second, third);
+                leaveAndFoundAnotherRing(member);
+            }
+            case COMPARISON -> {
+                miss(member, second);
+                compare(member);
+            }
+            case HALF_DELETION -> deleteHalfWay(member, second, third);
+            case RESTART_IN_BALLOTS -> restartBetweenPromisesAndVotes(member, second, third);
+            case CLEARING_IN_BALLOT -> clearBetweenPromisesAndVotes(member, second);
+        }
+    }
+
+    private void outage(SimMember member) {
+        avoid(List.of(member));
+        switch (random.nextInt(3)) {
+            case 0 -> member.kill();
+            case 1 -> member.pause();
+            default -> cluster.network().isolate(member.index());
+        }
+        cluster.runFor(Duration.ofNanos(random.nextLong(OUTAGE_MAX.toNanos())));
+        cluster.endFaults();
+        if (!member.isAlive()) {
+            member.start();
+        }
+    }
+
+    /** Takes {@link Admin#isSafe} at its word, while one member's disk is full for a while. */
+    private void restartWhoIsSafe(SimMember full, SimMember writer) {
+        avoid(List.of(full));
+        filledDisk = true;
+        full.disk().limitBytes(full.disk().usedBytes());
+        fill(writer, "first");
+        cluster.loop().after(OUTAGE_MAX, cluster::endFaults);
+        for (SimMember member : cluster.members()) {
+            avoid(List.of(full, member));
+            cluster.runUntil("m" + member.index() + " is safe", member.store().admin()::isSafe, LIMIT);
+            member.stop();
+            cluster.runFor(settings.operationTimeout());
+            member.start();
+        }
+    }
+
+    private void restore(SimMember member, SimMember writer) {
+        member.store().admin().snapshot("before-" + fillings);
+        String backup = member.store().admin().backup(REPOSITORY).id();
+        fill(writer, "first");
+        avoid(List.of(member));
+        member.kill();
+        DiskImage backups = member.disk().imageOf(REPOSITORY);
+        empty(member);
+        backups.putTo(member.disk(), REPOSITORY);
+        KvStore.restore(REPOSITORY, backup, member.directory(), member.startProcess());
+        member.kill();
+        member.start();
+        awaitWell();
+        checkOwnCopy(member);
+    }
+
+    private void startOlderCopy(SimMember member, SimMember writer) {
+        DiskImage older = member.disk().imageOf(member.directory());
+        fill(writer, "first");
+        avoid(List.of(member));
+        // The others hear how far its log is synced.
+        cluster.runFor(settings.syncInterval().plusSeconds(2));
+        member.kill();
+        older.putTo(member.disk(), member.directory());
+        member.start();
+        awaitWell();
+        checkOwnCopy(member);
+    }
+
+    private void leaveAndFoundAnotherRing(SimMember member) {
+        avoid(List.of(member));
+        Admin admin = member.store().admin();
+        admin.leave();
+        cluster.runUntil("m" + member.index() + " has left", () -> Nemesis.hasLeft(member), LIMIT);
+        member.stop();
+        checkMaps(Errand.SECOND_RING);
+        empty(member);
+        cluster.network().isolate(member.index());
+        member.start();
+        fill(member, "apart-" + fillings);
+        cluster.network().heal();
+    }
+
+    /** A member is away while one map is written anew and the other one is cleared. */
+    private void miss(SimMember away, SimMember writer) {
+        avoid(List.of(away));
+        away.stop();
+        fill(writer, "first");
+        map(writer, "second").clear();
+        expected.put("second", Map.of());
+        away.start();
+        awaitWell();
+    }
+
+    private void compare(SimMember member) {
+        CompletableFuture<RepairResult> repair = member.store().admin().startRepair();
+        cluster.runUntil("replicas are compared", repair::isDone, LIMIT);
+        check(
+                repair.join().isComplete(),
+                "RepairMakesReplicasEqual",
+                "a repair failed: " + repair.join().problems());
+        checkOwnCopy(member);
+    }
+
+    /** A deletion reaches one replica. Once any two of them have told of it, no other two may have the value. */
+    private void deleteHalfWay(SimMember deleting, SimMember reached, SimMember missed) {
+        avoid(cluster.members());
+        setOnAll("half");
+        cluster.network().cut(deleting.index(), missed.index());
+        cluster.network().cutOneWay(reached.index(), deleting.index());
+        CompletableFuture<Void> deletion = map(deleting, "half").async().delete(0);
+        cluster.runUntil("the deletion fails", deletion::isDone, LIMIT);
+        List<SimMember> replicas = List.of(deleting, reached, missed);
+        boolean deleted = false;
+        for (int read = 0; read < 2 * replicas.size(); read++) {
+            int out = random.nextInt(replicas.size());
+            cluster.network().heal();
+            cluster.awaitAllAlive();
+            cluster.network().isolate(replicas.get(out).index());
+            String value = map(replicas.get((out + 1 + random.nextInt(2)) % replicas.size()), "half")
+                    .get(0);
+            check(
+                    !deleted || value == null,
+                    "DeletedKeysStayDeleted",
+                    "a value came back through another pair of replicas");
+            deleted |= value == null;
+        }
+        cluster.network().heal();
+    }
+
+    /** Two members that do not hear each other compute from the same value, while the replica between them restarts. */
+    private void restartBetweenPromisesAndVotes(SimMember between, SimMember one, SimMember other) {
+        avoid(cluster.members());
+        setOnAll("letters");
+        cluster.network().cut(one.index(), other.index());
+        List<String> appended = new ArrayList<>();
+        Duration computing = settings.operationTimeout().dividedBy(5);
+        for (SimMember member : List.of(one, other)) {
+            String letter = String.valueOf(member.index());
+            member.run(
+                    "appending",
+                    () -> append(member, "letters", letter, () -> SimThread.sleep(computing))
+                            .ifPresent(sum -> appended.add(letter)));
+            cluster.runFor(computing.dividedBy(8));
+        }
+        between.kill();
+        between.start();
+        cluster.runFor(settings.operationTimeout());
+        cluster.network().heal();
+        awaitWell();
+        String letters = String.valueOf(map(between, "letters").get(0));
+        check(
+                appended.stream().allMatch(letters::contains),
+                "ChangesAreAtomic",
+                appended + " were appended, and there is '" + letters + "'");
+    }
+
+    /** A member that has not heard of a ballot clears the map before the votes for that come. */
+    private void clearBetweenPromisesAndVotes(SimMember computing, SimMember clearing) {
+        avoid(cluster.members());
+        setOnAll("cleared");
+        for (int key = 1; key <= settings.partitions(); key++) {
+            map(clearing, "cleared").set(key, "");
+        }
+        cluster.runFor(Duration.ofSeconds(2));
+        cluster.network().cut(computing.index(), clearing.index());
+        // Its clearing gets a stamp, and arrives when the later ballot is promised.
+        Duration delay = settings.operationTimeout().dividedBy(64);
+        cluster.network().use(LinkSettings.RELIABLE.withDelay(delay, delay));
+        AtomicBoolean cleared = new AtomicBoolean();
+        clearing.run("clearing", () -> {
+            map(clearing, "cleared").clear();
+            cleared.set(true);
+        });
+        cluster.runFor(Duration.ofNanos(random.nextLong(8 * delay.toNanos())));
+        computing.run(
+                "appending", () -> append(computing, "cleared", "new", () -> SimThread.sleep(delay.multipliedBy(14))));
+        cluster.runFor(settings.operationTimeout().multipliedBy(2));
+        cluster.endFaults();
+        awaitWell();
+        String left = String.valueOf(map(clearing, "cleared").get(0));
+        check(!cleared.get() || !left.contains("old"), "ChangesAreAtomic", "'" + left + "' has outlived a clearing");
+    }
+
+    /** Empty if the call fails. */
+    private Optional<String> append(SimMember member, String map, String text, Runnable meanwhile) {
+        try {
+            return Optional.ofNullable(map(member, map).merge(0, text, (old, more) -> {
+                meanwhile.run();
+                return old + more;
+            }));
+        } catch (KvException e) {
+            cluster.loop().note("nothing is known to be appended: " + e.getMessage());
+            return Optional.empty();
+        }
+    }
+
+    private void setOnAll(String map) {
+        cluster.members()
+                .forEach(member -> map(member, map).with(ConsistencyLevel.ALL).set(0, "old"));
+    }
+
+    /** Writes all keys anew, and deletes some. */
+    private void fill(SimMember writer, String name) {
+        fillings++;
+        Map<Integer, String> entries = new TreeMap<>();
+        for (int key = 0; key < KEYS; key++) {
+            entries.put(key, fillings + "/" + key + ".".repeat(VALUE_CHARS));
+        }
+        map(writer, name).putAll(entries);
+        List<Integer> deleted =
+                entries.keySet().stream().filter(key -> random.chance(0.05)).toList();
+        map(writer, name).removeAll(deleted);
+        deleted.forEach(entries::remove);
+        expected.put(name, entries);
+    }
+
+    private void checkMaps(Errand after) {
+        for (SimMember member : cluster.running()) {
+            expected.forEach((name, entries) -> check(
+                    entries.equals(copyOf(map(member, name))),
+                    "MapsAreWhole",
+                    "map '" + name + "' differs through m" + member.index() + " after " + after));
+        }
+        long racks = replicasOf("first", 0).stream()
+                .map(member -> member.config().rack())
+                .distinct()
+                .count();
+        check(
+                racks == RACKS || cluster.running().size() < settings.members(),
+                "ReplicasAreSpread",
+                "the replicas of a key are on " + racks + " racks");
+    }
+
+    /** A scan at ONE reads the member's own copy, and repairs nothing. */
+    private void checkOwnCopy(SimMember member) {
+        expected.forEach((name, entries) -> {
+            Map<Integer, String> own = copyOf(map(member, name).with(ConsistencyLevel.ONE));
+            check(entries.equals(own), "MapsAreWhole", "m" + member.index() + " itself has another map '" + name + "'");
+        });
+    }
+
+    private static Map<Integer, String> copyOf(KvMap<Integer, String> map) {
+        Map<Integer, String> copy = new TreeMap<>();
+        map.forEach(copy::put);
+        return copy;
+    }
+
+    private void check(boolean holds, String checker, String otherwise) {
+        if (!holds) {
+            violations.add(new Violation(checker, otherwise, cluster.loop().nowNanos(), List.of()));
+        }
+    }
+
+    /** Returns when the calls are over that these members had. */
+    private void avoid(List<SimMember> members) {
+        avoided.clear();
+        members.forEach(member -> avoided.add(member.index()));
+        cluster.runFor(settings.operationTimeout());
+    }
+
+    private void awaitWell() {
+        long endNanos = cluster.loop().nowNanos() + LIMIT.toNanos();
+        List<String> problems;
+        do {
+            cluster.runFor(settings.gossipInterval());
+            problems = cluster.running().stream()
+                    .flatMap(member -> member.store().health().problems().stream())
+                    .toList();
+        } while (!problems.isEmpty() && cluster.loop().nowNanos() < endNanos);
+        check(problems.isEmpty(), "MembersGetWell", problems.toString());
+        cluster.awaitAllAlive();
+        avoided.clear();
+    }
+
+    private static void empty(SimMember member) {
+        member.disk().wipe();
+        member.disk().createStableDirectory(member.directory());
+    }
+
+    private List<SimMember> replicasOf(String map, int key) {
+        SimMember any = cluster.running().get(0);
+        map(any, map);
+        List<String> replicas = any.store().admin().replicasOf(map, key);
+        return cluster.running().stream()
+                .filter(member -> replicas.contains(member.store().admin().nodeId()))
+                .collect(Collectors.toCollection(ArrayList::new));
+    }
+
+    private static KvMap<Integer, String> map(SimMember member, String name) {
+        return member.store().map(name, Integer.class, String.class);
+    }
+}
