@@ -117,6 +117,17 @@ final class Ballots {
             }
         }
 
+        /** From the end, since votes ascend: a hot key has hundreds, and each write that comes late asks. */
+        boolean hasVoted(Version version) {
+            for (int i = votes.size() - 1; i >= 0; i--) {
+                int order = votes.get(i).version().compareTo(version);
+                if (order <= 0) {
+                    return order == 0;
+                }
+            }
+            return false;
+        }
+
         List<Remembered> votesSince(Version doubted) {
             return doubted.equals(Vote.NOTHING)
                     ? List.of()
@@ -301,8 +312,7 @@ final class Ballots {
                 ? stampMicros > forgotten(key)
                 : !memory.promise.isNewerThan(version)
                         && stampMicros > memory.forgottenMicros
-                        && memory.votes.stream()
-                                .noneMatch(vote -> vote.version().equals(version));
+                        && !memory.hasVoted(version);
     }
 
     private void note(@Nullable Memory memory, Key key, Version version) {
