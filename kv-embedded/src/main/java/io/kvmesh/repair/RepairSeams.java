@@ -11,6 +11,7 @@ import io.kvmesh.runtime.Jobs;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
 import io.kvmesh.runtime.Signal;
+import io.kvmesh.storage.Clearings;
 import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.transport.Messenger;
 import java.util.ArrayList;
@@ -54,6 +55,10 @@ public record RepairSeams(
      * <p>Returns also if no majority answers: then a cell may be the last copy of a value, and must not be left behind.
      */
     void settle(MapId map, List<KeyedCell> cells) {
+        if (map.equals(Clearings.MAP.id())) {
+            // A clearing is a plain deletion that keeps its stamp under any ballot, and a later one contains it.
+            return;
+        }
         for (int from = 0; from < cells.size(); from += SETTLED_AT_ONCE_MAX) {
             List<KeyedCell> open = cells.subList(from, Math.min(cells.size(), from + SETTLED_AT_ONCE_MAX));
             for (int attempt = 0; !open.isEmpty(); attempt++) {

@@ -363,6 +363,11 @@ final class Ballots {
         }
         int partition = mutation.key().partition();
         MapId map = Clearings.mapOf(mutation.key());
+        Version known = cleared.apply(map, partition);
+        if (known != null && !until.isNewerThan(known)) {
+            // It deletes nothing here. Refused, a clearing that is proposed once more would never be decided.
+            return false;
+        }
         return until.timestampMicros() <= floorMicros
                 || (until.timestampMicros() <= of(promisedMicros, partition)
                         && memories.entrySet().stream()
