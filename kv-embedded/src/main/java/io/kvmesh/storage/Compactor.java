@@ -20,6 +20,7 @@ import java.io.IOException;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -89,7 +90,7 @@ final class Compactor {
     /** Guards what follows. Taken before the manifest and the append lock; never held during a step. */
     private final Object monitor = new Object();
 
-    private final Set<Running> running = new HashSet<>();
+    private final Set<Running> running = new LinkedHashSet<>();
     private final Set<Long> busy = new HashSet<>();
     /** Tables that were rewritten alone and stayed as they were, with the time of it. */
     private final Map<Long, Long> inVainMicros = new HashMap<>();

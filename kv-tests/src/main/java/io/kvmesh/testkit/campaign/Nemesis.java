@@ -51,6 +51,7 @@ final class Nemesis {
 
     private int lastChore;
     private int applied;
+    private int stopping = -1;
 
     /** Something to do at a time. */
     private record Chore(long atNanos, int sequence, Runnable action) implements Comparable<Chore> {
@@ -88,6 +89,11 @@ final class Nemesis {
 
     DiskLosses losses() {
         return losses;
+    }
+
+    /** The member whose store is being closed, which goes on if its process crashes; negative if there is none. */
+    int stopping() {
+        return stopping;
     }
 
     /** How many faults took effect: one that hits a member that is down has none. */
@@ -414,6 +420,7 @@ final class Nemesis {
             kill(member);
             return;
         }
+        stopping = member.index();
         try {
             member.stop();
         } catch (MemberCrashedError e) {
@@ -421,6 +428,8 @@ final class Nemesis {
         } catch (KvException e) {
             cluster.loop().note("m" + member.index() + " did not stop well: " + e.getMessage());
             kill(member);
+        } finally {
+            stopping = -1;
         }
     }
 

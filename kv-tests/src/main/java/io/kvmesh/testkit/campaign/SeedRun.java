@@ -156,6 +156,9 @@ final class SeedRun {
     /** Whether the code that runs now is of a member that has crashed. */
     private boolean isOfDeadProcess() {
         int member = cluster.loop().memberNow();
+        if (member < 0 && nemesis != null) {
+            member = nemesis.stopping();
+        }
         return member >= 0 && !cluster.member(member).isAlive();
     }
 
