@@ -22,7 +22,7 @@ public record Health(Status status, List<String> problems) {
         OK,
         /** Works, with fewer replicas than asked for, or with members missing. */
         DEGRADED,
-        /** Reads work, writes are refused. */
+        /** Reads work, writes are refused. That ends by itself when the disk has room and works again. */
         READ_ONLY,
         CLOSED
     }

@@ -409,7 +409,10 @@ public abstract class KvSettings<B extends KvSettings<B>> {
         return self();
     }
 
-    /** How many requests to one peer, and how many bytes of them, may await their answers. Default 1,000 and 32 MiB. */
+    /**
+     * How many requests to one peer, and how many bytes of them, may await their answers. Default 1,000 and 32 MiB. The
+     * bytes must hold the largest key and value.
+     */
     public B inFlightPerPeerMax(int requests, long bytes) {
         inFlightPerPeerMax = requests;
         inFlightBytesPerPeerMax = bytes;

@@ -82,7 +82,7 @@ class SharedRoundsTest {
         assertThat(map(cluster, 1).get("k")).isEqualTo(2);
     }
 
-    /** Single calls would take four frames for each write and eight for each change. Gossip adds a few. */
+    /** Single calls would take four frames for each write and two for each read. Gossip adds a few. */
     @KvSim(seeds = 3)
     void callsForManyKeysTakeOneFrameForEachMemberAndStep(SimCluster cluster) {
         KvMap<String, Integer> map = map(cluster, 0);
