@@ -102,7 +102,7 @@ final class RingReport {
         for (NodeId gainer : change.gainers()) {
             int gained = 0;
             for (int partition = 0; partition < view.ring().partitioner().partitions(); partition++) {
-                gained += change.gains(gainer, partition) ? 1 : 0;
+                gained += change.fetches(gainer, partition) ? 1 : 0;
             }
             streams.add(
                     new StreamInfo(gainer.toString(), gained, gainer.equals(view.self()) ? local : Optional.empty()));

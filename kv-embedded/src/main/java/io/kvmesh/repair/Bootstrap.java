@@ -116,7 +116,7 @@ public final class Bootstrap {
     private static BitSet gained(ClusterView current, RingChange change) {
         BitSet gained = new BitSet();
         for (int partition = 0; partition < current.ring().partitioner().partitions(); partition++) {
-            if (change.gains(current.self(), partition)) {
+            if (change.fetches(current.self(), partition)) {
                 gained.set(partition);
             }
         }

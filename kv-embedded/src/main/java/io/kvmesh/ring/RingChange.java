@@ -55,12 +55,34 @@ public final class RingChange {
                 && !before.replicasOf(partition).contains(node);
     }
 
-    /** All who hold a partition afterwards that they do not hold before. */
+    /**
+     * Whether a member fetches a partition: it gains it, or stays while an even number of replicas becomes smaller.
+     * Only half of an even number may have a write from when there was one more, and a quorum of the rest could miss
+     * it.
+     */
+    public boolean fetches(NodeId node, int partition) {
+        if (!after.replicasOf(partition).contains(node)) {
+            return false;
+        }
+        if (!before.replicasOf(partition).contains(node)) {
+            return true;
+        }
+        if (!removed.isEmpty()
+                || after.replicasOf(partition).size()
+                        >= before.replicasOf(partition).size()) {
+            return false;
+        }
+        Counted counted = countedWith(partition, node);
+        return counted.old().size() % 2 == 0
+                && counted.next().size() < counted.old().size();
+    }
+
+    /** All who {@linkplain #fetches fetch} a partition. */
     public SortedSet<NodeId> gainers() {
         TreeSet<NodeId> gainers = new TreeSet<>();
         for (int partition = 0; partition < before.partitioner().partitions(); partition++) {
             for (NodeId node : after.replicasOf(partition)) {
-                if (!before.replicasOf(partition).contains(node)) {
+                if (fetches(node, partition)) {
                     gainers.add(node);
                 }
             }
@@ -87,8 +109,11 @@ public final class RingChange {
             return List.of(displaced);
         }
         List<NodeId> left = left(old);
-        List<NodeId> available = left.stream().filter(isAvailable).toList();
-        return available.size() >= Math.min(left.size(), enoughToFetch(counted)) ? available : null;
+        List<NodeId> available = left.stream()
+                .filter(node -> !node.equals(gainer) && isAvailable.test(node))
+                .toList();
+        int own = left.contains(gainer) ? 1 : 0;
+        return available.size() + own >= Math.min(left.size(), enoughToFetch(counted)) ? available : null;
     }
 
     /** Whether anybody is left who held a partition before. */
@@ -105,7 +130,9 @@ public final class RingChange {
     public boolean canBeFetchedBy(Collection<NodeId> gainers, Predicate<NodeId> isAvailable) {
         for (int partition = 0; partition < before.partitioner().partitions(); partition++) {
             for (NodeId node : after.replicasOf(partition)) {
-                if (gains(node, partition) && gainers.contains(node) && sources(partition, node, isAvailable) == null) {
+                if (fetches(node, partition)
+                        && gainers.contains(node)
+                        && sources(partition, node, isAvailable) == null) {
                     return false;
                 }
             }

@@ -3,11 +3,14 @@ package io.kvmesh.simulation;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.kvmesh.Seeds;
+import io.kvmesh.api.Admin;
 import io.kvmesh.api.AsyncKvMap;
 import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.KvException.Outcome;
 import io.kvmesh.api.KvMap;
+import io.kvmesh.api.RingInfo;
 import io.kvmesh.api.WriteTimeoutException;
 import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.SimMember;
@@ -213,6 +216,34 @@ class AtomicChangesTest {
             assertThat(visits(cluster.member(2)).with(ConsistencyLevel.ALL).get("home"))
                     .isEqualTo(1);
             cluster.finish();
+        }
+    }
+
+    @Seeds({1, 2, 3})
+    void theLastMemberOfARingHasWhatOnlyTheOthersHad(long seed) {
+        try (SimCluster cluster = SimCluster.of(3)
+                .configure(builder -> builder.hintWindow(Duration.ZERO))
+                .seed(seed)
+                .start()) {
+            Map<String, Long> entries =
+                    LongStream.range(0, 200).boxed().collect(Collectors.toMap(i -> "k" + i, i -> i));
+            KvMap<String, Long> last = visits(cluster.member(2));
+            cluster.network().isolate(2);
+            visits(cluster.member(0)).putAll(entries);
+            cluster.runFor(Duration.ofSeconds(3));
+            cluster.network().heal();
+            cluster.awaitAllAlive();
+
+            cluster.member(0).store().admin().leave();
+            cluster.member(1).store().admin().leave();
+            Admin admin = cluster.member(2).store().admin();
+            cluster.runUntil(
+                    "one member is left",
+                    () -> admin.replicasOf("visits", "k0").size() == 1
+                            && admin.ring().phase() == RingInfo.Phase.STEADY,
+                    Duration.ofMinutes(1));
+
+            assertThat(last.getAll(entries.keySet())).isEqualTo(entries);
         }
     }
 
