@@ -41,7 +41,7 @@ final class Errands {
 
     private static final int ERRANDS = 3;
 
-    /** More keys and bytes than fit into a page of a scan, a stream or a comparison. */
+    /** More bytes than fit into a page of a scan or a stream, or into one transfer of a comparison. */
     private static final int KEYS = 1_200;
 
     private static final int VALUE_CHARS = 250;
