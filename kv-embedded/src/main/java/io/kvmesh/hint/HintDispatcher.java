@@ -232,8 +232,12 @@ final class HintDispatcher implements HintReplay.Replays {
             }
         }
 
+        /**
+         * A plain write keeps its version whatever was promised. Settled under a new one, it would hide a later write
+         * at ONE that only an absent replica has.
+         */
         private Vote vote() {
-            return hint.decided() ? Vote.DECIDED : Vote.LATE;
+            return hint.decided() || hint.cell().version().isPlain() ? Vote.DECIDED : Vote.LATE;
         }
 
         @Override

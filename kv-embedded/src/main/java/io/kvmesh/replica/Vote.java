@@ -43,7 +43,7 @@ public record Vote(Kind kind, @Nullable Version base, List<Remembered> lineage) 
         COMPUTED(2),
         /** Found at some replica, or kept for one, and brought by whoever met it. */
         LATE(3),
-        /** Found at a majority of the replicas. No promise speaks against it. */
+        /** Found at a majority of the replicas, or the hint of a plain write. No promise speaks against it. */
         DECIDED(4);
 
         private static final Kind[] BY_CODE = values();

@@ -247,6 +247,25 @@ class AtomicChangesTest {
         }
     }
 
+    @KvSim(members = 3, seeds = 3)
+    void anOldHintDoesNotHideALaterWriteOfAnAbsentReplica(SimCluster cluster) {
+        cluster.members()
+                .forEach(member -> visits(member).with(ConsistencyLevel.ALL).set("home", 0L));
+        cluster.member(2).kill();
+        cluster.network().isolate(1);
+        visits(cluster.member(0)).with(ConsistencyLevel.ONE).set("home", 1L);
+        cluster.runFor(Duration.ofSeconds(3));
+        visits(cluster.member(1)).with(ConsistencyLevel.ONE).set("home", 2L);
+        cluster.member(2).start();
+        cluster.settle();
+
+        cluster.network().heal();
+        cluster.settle();
+
+        assertThat(visits(cluster.member(0)).with(ConsistencyLevel.ALL).get("home"))
+                .isEqualTo(2);
+    }
+
     /** Only the second member has a 1. Only the third has a 2, which is newer and knows nothing of the 1; it dies. */
     private static void leaveTwoFailedChanges(SimCluster cluster) {
         cluster.running()
