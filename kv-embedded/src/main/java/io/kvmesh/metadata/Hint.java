@@ -17,6 +17,11 @@ public record Hint(long id, NodeId target, MapId map, Key key, Cell cell, long c
     /** The identity of a hint that is in no store yet. */
     public static final long NO_ID = 0;
 
+    /** The hint of a write that a majority has. */
+    public Hint(long id, NodeId target, MapId map, Key key, Cell cell, long createdMicros) {
+        this(id, target, map, key, cell, createdMicros, true);
+    }
+
     /** What a hint counts beyond its key and value. */
     private static final int OVERHEAD_BYTES = 64;
 

@@ -116,7 +116,7 @@ class LimitedProcessTest {
         private static List<Hint> hints(int count) {
             Cell cell = Cell.expiring(new byte[100_000], new Version(2, TARGET), Cell.NEVER);
             return IntStream.range(0, count)
-                    .mapToObj(i -> Hint.of(TARGET, new MapId(1), Key.of(i, new byte[1]), cell, 1, true))
+                    .mapToObj(i -> new Hint(Hint.NO_ID, TARGET, new MapId(1), Key.of(i, new byte[1]), cell, 1))
                     .toList();
         }
     }
