@@ -34,6 +34,9 @@ import java.util.regex.Pattern;
  * @param timeToLive how long values are there, see {@link #withTimeToLive}; empty for what was agreed on before
  * @param idleTime how long values are there that nobody reads, see {@link #withIdleTime}; empty for what was agreed on
  *     before
+ * @param conditionalConsistency the level of this member's conditional methods, see
+ *     {@link #withConditionalConsistency}
+ * @param isAtomic whether the map is declared {@link #atomic()}; false for what was agreed on before
  */
 public record MapSpec<K, V>(
         String name,
@@ -47,7 +50,9 @@ public record MapSpec<K, V>(
         Optional<ConsistencyLevel> writeConsistency,
         Optional<Boolean> sloppyQuorum,
         Optional<Duration> timeToLive,
-        Optional<Duration> idleTime) {
+        Optional<Duration> idleTime,
+        ConsistencyLevel conditionalConsistency,
+        boolean isAtomic) {
     public static final int BLOOM_BITS_PER_KEY_MAX = 32;
 
     private static final Duration TIME_MIN = Duration.ofMillis(1);
@@ -85,6 +90,42 @@ public record MapSpec<K, V>(
             throw new IllegalArgumentException("map '" + name + "' has a time to live of " + living
                     + " and an idle time of " + idle + "; a map has one of them");
         }
+        if (!Objects.requireNonNull(conditionalConsistency, "conditionalConsistency")
+                .isMajority()) {
+            throw new IllegalArgumentException("conditional methods of map '" + name + "' cannot work at "
+                    + conditionalConsistency + ": they need QUORUM, LOCAL_QUORUM, EACH_QUORUM or ALL");
+        }
+    }
+
+    /** A specification with the default level for conditional methods, which does not declare the map atomic. */
+    public MapSpec(
+            String name,
+            Class<K> keyType,
+            Class<V> valueType,
+            Type genericValueType,
+            Optional<Compaction> compaction,
+            Optional<Compression> compression,
+            OptionalInt bloomBitsPerKey,
+            Optional<ConsistencyLevel> readConsistency,
+            Optional<ConsistencyLevel> writeConsistency,
+            Optional<Boolean> sloppyQuorum,
+            Optional<Duration> timeToLive,
+            Optional<Duration> idleTime) {
+        this(
+                name,
+                keyType,
+                valueType,
+                genericValueType,
+                compaction,
+                compression,
+                bloomBitsPerKey,
+                readConsistency,
+                writeConsistency,
+                sloppyQuorum,
+                timeToLive,
+                idleTime,
+                ConsistencyLevel.EACH_QUORUM,
+                false);
     }
 
     /** A specification that names no times. */
@@ -223,6 +264,40 @@ public record MapSpec<K, V>(
         return draft.spec();
     }
 
+    /**
+     * The same map, with this level for {@code merge}, {@code putIfAbsent} and the other methods of this member that
+     * depend on the value before. It matters where {@link KvSettings#replication} names several data centres.
+     *
+     * <ul>
+     *   <li>{@link ConsistencyLevel#EACH_QUORUM}, the default, sees what any member wrote at a quorum. It fails while a
+     *       data centre is cut off.
+     *   <li>{@link ConsistencyLevel#QUORUM}, Cassandra's SERIAL, outlives the loss of one of three data centres. It is
+     *       atomic if all members read and write the map at QUORUM.
+     *   <li>{@link ConsistencyLevel#LOCAL_QUORUM}, Cassandra's LOCAL_SERIAL, waits for no other data centre. It is
+     *       atomic for keys that only the members of one data centre write.
+     * </ul>
+     *
+     * @throws IllegalArgumentException if the level asks less than a majority
+     */
+    public MapSpec<K, V> withConditionalConsistency(ConsistencyLevel level) {
+        Draft<K, V> draft = new Draft<>(this);
+        draft.conditionalConsistency = level;
+        return draft.spec();
+    }
+
+    /**
+     * The same map, which refuses whatever could lose an update. That holds on all members from when one of them opens
+     * the map so, within ten seconds where it is open already, until the map is dropped.
+     *
+     * <p>Calls throw {@link IllegalArgumentException} at levels below a majority, with a sloppy quorum, and with
+     * conditional methods that leave out a data centre. Weaker defaults of the store do not apply to the map.
+     */
+    public MapSpec<K, V> atomic() {
+        Draft<K, V> draft = new Draft<>(this);
+        draft.isAtomic = true;
+        return draft.spec();
+    }
+
     /** Whether both name the same map with the same types. */
     public boolean isSameMap(MapSpec<?, ?> other) {
         return name.equals(other.name)
@@ -262,6 +337,8 @@ public record MapSpec<K, V>(
         private Optional<Boolean> sloppyQuorum;
         private Optional<Duration> timeToLive;
         private Optional<Duration> idleTime;
+        private ConsistencyLevel conditionalConsistency;
+        private boolean isAtomic;
 
         Draft(MapSpec<K, V> spec) {
             before = spec;
@@ -273,6 +350,8 @@ public record MapSpec<K, V>(
             sloppyQuorum = spec.sloppyQuorum;
             timeToLive = spec.timeToLive;
             idleTime = spec.idleTime;
+            conditionalConsistency = spec.conditionalConsistency;
+            isAtomic = spec.isAtomic;
         }
 
         MapSpec<K, V> spec() {
@@ -288,7 +367,9 @@ public record MapSpec<K, V>(
                     writeConsistency,
                     sloppyQuorum,
                     timeToLive,
-                    idleTime);
+                    idleTime,
+                    conditionalConsistency,
+                    isAtomic);
         }
     }
 }

@@ -74,7 +74,7 @@ final class DistributedAsyncKvMap<K, V> implements AsyncKvMap<K, V> {
 
     @Override
     public CompletableFuture<@Nullable V> putIfAbsent(K key, V value) {
-        return change(key, ConsistencyLevel.EACH_QUORUM, steps.putIfAbsent(value));
+        return change(key, state.conditional(levels), steps.putIfAbsent(state.encodeValue(value)));
     }
 
     @Override
@@ -84,17 +84,17 @@ final class DistributedAsyncKvMap<K, V> implements AsyncKvMap<K, V> {
 
     @Override
     public CompletableFuture<@Nullable V> replace(K key, V value) {
-        return change(key, ConsistencyLevel.EACH_QUORUM, steps.replace(value));
+        return change(key, state.conditional(levels), steps.replace(state.encodeValue(value)));
     }
 
     @Override
     public CompletableFuture<Boolean> replace(K key, V oldValue, V newValue) {
-        return test(key, steps.replace(oldValue, newValue));
+        return test(key, steps.replace(oldValue, state.encodeValue(newValue)));
     }
 
     @Override
     public CompletableFuture<Boolean> putIfVersion(K key, V value, String version) {
-        return test(key, steps.putIfVersion(value, version));
+        return test(key, steps.putIfVersion(state.encodeValue(value), version));
     }
 
     @Override
@@ -105,24 +105,24 @@ final class DistributedAsyncKvMap<K, V> implements AsyncKvMap<K, V> {
     @Override
     public CompletableFuture<@Nullable V> compute(
             K key, BiFunction<? super K, ? super @Nullable V, ? extends @Nullable V> function) {
-        return change(key, ConsistencyLevel.EACH_QUORUM, steps.compute(key, function));
+        return change(key, state.conditional(levels), steps.compute(key, function));
     }
 
     @Override
     public CompletableFuture<@Nullable V> computeIfAbsent(K key, Function<? super K, ? extends @Nullable V> function) {
-        return change(key, ConsistencyLevel.EACH_QUORUM, steps.computeIfAbsent(key, function));
+        return change(key, state.conditional(levels), steps.computeIfAbsent(key, function));
     }
 
     @Override
     public CompletableFuture<@Nullable V> computeIfPresent(
             K key, BiFunction<? super K, ? super V, ? extends @Nullable V> function) {
-        return change(key, ConsistencyLevel.EACH_QUORUM, steps.computeIfPresent(key, function));
+        return change(key, state.conditional(levels), steps.computeIfPresent(key, function));
     }
 
     @Override
     public CompletableFuture<@Nullable V> merge(
             K key, V value, BiFunction<? super V, ? super V, ? extends @Nullable V> function) {
-        return change(key, ConsistencyLevel.EACH_QUORUM, steps.merge(value, function));
+        return change(key, state.conditional(levels), steps.merge(value, function));
     }
 
     @Override
@@ -201,7 +201,7 @@ final class DistributedAsyncKvMap<K, V> implements AsyncKvMap<K, V> {
 
     private CompletableFuture<Boolean> test(K key, Function<@Nullable Cell, Step<Boolean>> step) {
         Key storageKey = state.key(key);
-        return begin(() -> state.changeAsync(storageKey, levels.read(), ConsistencyLevel.EACH_QUORUM, step)
+        return begin(() -> state.changeAsync(storageKey, levels.read(), state.conditional(levels), step)
                 .toFuture(Boolean.TRUE::equals));
     }
 

@@ -180,7 +180,7 @@ public final class DistributedKvMap<K, V> extends AbstractMap<K, V> implements K
 
     @Override
     public @Nullable V putIfAbsent(K key, V value) {
-        return change(state.key(key), steps.putIfAbsent(value));
+        return changeTo(key, value, steps::putIfAbsent);
     }
 
     @Override
@@ -190,17 +190,17 @@ public final class DistributedKvMap<K, V> extends AbstractMap<K, V> implements K
 
     @Override
     public boolean replace(K key, V oldValue, V newValue) {
-        return Boolean.TRUE.equals(change(state.key(key), steps.replace(oldValue, newValue)));
+        return Boolean.TRUE.equals(changeTo(key, newValue, encoded -> steps.replace(oldValue, encoded)));
     }
 
     @Override
     public @Nullable V replace(K key, V value) {
-        return change(state.key(key), steps.replace(value));
+        return changeTo(key, value, encoded -> steps.replace(encoded));
     }
 
     @Override
     public boolean putIfVersion(K key, V value, String version) {
-        return Boolean.TRUE.equals(change(state.key(key), steps.putIfVersion(value, version)));
+        return Boolean.TRUE.equals(changeTo(key, value, encoded -> steps.putIfVersion(encoded, version)));
     }
 
     @Override
@@ -228,9 +228,15 @@ public final class DistributedKvMap<K, V> extends AbstractMap<K, V> implements K
         return change(state.key(key), steps.merge(value, function));
     }
 
-    /** What depends on the value before is right everywhere: in every data centre a majority agrees. */
+    /** A change to a value that is known before, and waits for room if it is large. */
+    private <R> @Nullable R changeTo(K key, V value, Function<byte[], Function<@Nullable Cell, Step<R>>> step) {
+        Key storageKey = state.key(key);
+        byte[] encoded = state.encodeValue(value);
+        return state.bulk().<@Nullable R>inTurn(1, encoded.length, () -> change(storageKey, step.apply(encoded)));
+    }
+
     private <R> @Nullable R change(Key key, Function<@Nullable Cell, Step<R>> step) {
-        return state.change(key, levels.read(), ConsistencyLevel.EACH_QUORUM, step);
+        return state.change(key, levels.read(), state.conditional(levels), step);
     }
 
     /** Compares bytes, since arrays and other values without {@code equals} never equal a second decoding. */

@@ -10,9 +10,15 @@ import java.util.concurrent.TimeUnit;
 /**
  * What one view of a map asks of replicas, and how long what it writes is there. Immutable.
  *
+ * @param conditional of methods that depend on the value before
  * @param timeToLiveMicros {@link Cell#NEVER} for no end, {@link #AS_THE_MAP_SAYS} for the map's own
  */
-public record Levels(ConsistencyLevel read, ConsistencyLevel write, Quorum writeQuorum, long timeToLiveMicros) {
+public record Levels(
+        ConsistencyLevel read,
+        ConsistencyLevel write,
+        ConsistencyLevel conditional,
+        Quorum writeQuorum,
+        long timeToLiveMicros) {
     public static final long AS_THE_MAP_SAYS = -1;
 
     private static final Duration TIME_TO_LIVE_MIN = Duration.ofMillis(1);
@@ -30,7 +36,7 @@ public record Levels(ConsistencyLevel read, ConsistencyLevel write, Quorum write
     }
 
     Levels with(ConsistencyLevel newRead, ConsistencyLevel newWrite) {
-        return new Levels(newRead, newWrite, writeQuorum, timeToLiveMicros);
+        return new Levels(newRead, newWrite, conditional, writeQuorum, timeToLiveMicros);
     }
 
     Levels withTimeToLive(Duration timeToLive) {
@@ -39,7 +45,7 @@ public record Levels(ConsistencyLevel read, ConsistencyLevel write, Quorum write
             throw new IllegalArgumentException("a time to live of " + timeToLive + " must be between "
                     + TIME_TO_LIVE_MIN + " and " + TIME_TO_LIVE_MAX.toDays() + " days, or zero for no end");
         }
-        return new Levels(read, write, writeQuorum, TimeUnit.NANOSECONDS.toMicros(timeToLive.toNanos()));
+        return new Levels(read, write, conditional, writeQuorum, TimeUnit.NANOSECONDS.toMicros(timeToLive.toNanos()));
     }
 
     @Override

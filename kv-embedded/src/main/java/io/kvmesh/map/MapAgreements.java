@@ -11,6 +11,7 @@ import io.kvmesh.coordinator.Step;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.MapDescriptor;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -49,10 +50,20 @@ public final class MapAgreements {
      * @param dropped whether there is none now
      * @param timeToLiveMicros of values that are written without one; {@link Cell#NEVER} for no end
      * @param idleMicros how long values are there that nobody reads; {@link Cell#NEVER} for no end
+     * @param atomic see {@link MapSpec#atomic()}
      */
     public record Agreement(
-            int life, boolean dropped, String keyCodec, String valueCodec, long timeToLiveMicros, long idleMicros) {
+            int life,
+            boolean dropped,
+            String keyCodec,
+            String valueCodec,
+            long timeToLiveMicros,
+            long idleMicros,
+            boolean atomic) {
         private static final int VERSION = 1;
+
+        /** The same bytes, of an atomic map. A library that does not know it must not open the map. */
+        private static final int VERSION_OF_ATOMIC = 2;
 
         /** What replicas store it as. Its first life has the identity that maps have without an agreement. */
         public MapDescriptor descriptor(String name) {
@@ -61,12 +72,12 @@ public final class MapAgreements {
 
         /** A map that was never dropped, and whose values have no end. */
         public static Agreement first(String keyCodec, String valueCodec) {
-            return new Agreement(1, false, keyCodec, valueCodec, Cell.NEVER, Cell.NEVER);
+            return new Agreement(1, false, keyCodec, valueCodec, Cell.NEVER, Cell.NEVER, false);
         }
 
         private byte[] bytes() {
             return new ByteWriter(64)
-                    .putByte(VERSION)
+                    .putByte(atomic ? VERSION_OF_ATOMIC : VERSION)
                     .putInt(life)
                     .putByte(dropped ? 1 : 0)
                     .putLong(timeToLiveMicros)
@@ -82,7 +93,7 @@ public final class MapAgreements {
             }
             ByteReader reader = new ByteReader(bytes);
             int version = reader.readUnsignedByte();
-            if (version != VERSION) {
+            if (version != VERSION && version != VERSION_OF_ATOMIC) {
                 throw new MalformedBytesException("version " + version
                         + " of an agreement is not known: a later version of the library wrote it");
             }
@@ -90,7 +101,14 @@ public final class MapAgreements {
             boolean dropped = reader.readUnsignedByte() == 1;
             long timeToLiveMicros = reader.readLong();
             long idleMicros = reader.readLong();
-            return new Agreement(life, dropped, reader.readString(), reader.readString(), timeToLiveMicros, idleMicros);
+            return new Agreement(
+                    life,
+                    dropped,
+                    reader.readString(),
+                    reader.readString(),
+                    timeToLiveMicros,
+                    idleMicros,
+                    version == VERSION_OF_ATOMIC);
         }
 
         /** Whether this is what a specification names, as far as it names anything. */
@@ -99,14 +117,15 @@ public final class MapAgreements {
         }
 
         /** This one, with what a specification names: one of the times takes the place of the other. */
-        private Agreement with(MapSpec<?, ?> spec) {
+        public Agreement with(MapSpec<?, ?> spec) {
             long newTimeToLiveMicros = spec.timeToLive().map(Agreement::micros).orElse(timeToLiveMicros);
             long newIdleMicros = spec.idleTime().map(Agreement::micros).orElse(idleMicros);
             if (newTimeToLiveMicros != Cell.NEVER && newIdleMicros != Cell.NEVER) {
                 newTimeToLiveMicros = spec.idleTime().isPresent() ? Cell.NEVER : newTimeToLiveMicros;
                 newIdleMicros = spec.idleTime().isPresent() ? newIdleMicros : Cell.NEVER;
             }
-            return new Agreement(life, false, keyCodec, valueCodec, newTimeToLiveMicros, newIdleMicros);
+            return new Agreement(
+                    life, false, keyCodec, valueCodec, newTimeToLiveMicros, newIdleMicros, atomic || spec.isAtomic());
         }
 
         private static long micros(Duration duration) {
@@ -180,7 +199,8 @@ public final class MapAgreements {
                     first.keyCodec,
                     first.valueCodec,
                     first.timeToLiveMicros,
-                    first.idleMicros);
+                    first.idleMicros,
+                    first.atomic);
         }
         if (!present.keyCodec.equals(keyCodec) || !valueCodecs.contains(present.valueCodec)) {
             throw new MapSpecMismatchException("map '" + spec.name() + "' has keys of " + present.keyCodec
@@ -203,8 +223,8 @@ public final class MapAgreements {
             if (present == null) {
                 return Step.keep(null);
             }
-            Agreement dropped =
-                    new Agreement(present.life, true, present.keyCodec, present.valueCodec, Cell.NEVER, Cell.NEVER);
+            Agreement dropped = new Agreement(
+                    present.life, true, present.keyCodec, present.valueCodec, Cell.NEVER, Cell.NEVER, false);
             return all.write(dropped.bytes(), present);
         });
     }
@@ -219,9 +239,9 @@ public final class MapAgreements {
         tell(
                 name,
                 all.get(name)
-                        .thenCompose(bytes -> bytes != null
+                        .thenCompose(bytes -> bytes != null && Arrays.equals(bytes, joined(bytes, own))
                                 ? CompletableFuture.completedFuture(bytes)
-                                : all.compute(name, (same, present) -> present == null ? own.bytes() : present)),
+                                : all.compute(name, (same, present) -> joined(present, own))),
                 listener);
     }
 
@@ -239,6 +259,24 @@ public final class MapAgreements {
             return present.isSameMap(own) ? present.with(spec).bytes() : bytes;
         });
         tell(spec.name(), agreed, listener);
+    }
+
+    /** A map that was declared atomic while no majority answered stays so. */
+    private static byte[] joined(byte @Nullable [] bytes, Agreement own) {
+        Agreement present = Agreement.of(bytes);
+        if (present == null) {
+            return own.bytes();
+        }
+        boolean atomic = present.atomic || (own.atomic && present.isSameMap(own));
+        return new Agreement(
+                        present.life,
+                        present.dropped,
+                        present.keyCodec,
+                        present.valueCodec,
+                        present.timeToLiveMicros,
+                        present.idleMicros,
+                        atomic)
+                .bytes();
     }
 
     private static void tell(String name, CompletableFuture<byte[]> agreed, Consumer<Agreement> listener) {

@@ -1,6 +1,5 @@
 package io.kvmesh.map;
 
-import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.KvBatch;
 import io.kvmesh.api.KvException;
 import io.kvmesh.coordinator.Operation;
@@ -136,20 +135,21 @@ final class MapBatch<K, V> implements KvBatch<K, V> {
 
     @Override
     public KvBatch<K, V> putIfAbsent(K key, V value) {
-        return change(key, value, steps.putIfAbsent(value));
+        byte[] encoded = state.encodeValue(value);
+        return change(key, encoded.length, steps.putIfAbsent(encoded));
     }
 
     @Override
     public KvBatch<K, V> merge(K key, V value, BiFunction<? super V, ? super V, ? extends @Nullable V> function) {
-        return change(key, value, steps.merge(value, function));
+        return change(key, state.encodeValue(value).length, steps.merge(value, function));
     }
 
-    private KvBatch<K, V> change(K key, V value, Function<@Nullable Cell, Step<V>> step) {
+    private KvBatch<K, V> change(K key, int bytes, Function<@Nullable Cell, Step<V>> step) {
         Key storageKey = state.key(key);
         return add(
                 key,
-                state.encodeValue(value).length,
-                () -> state.changeAsync(storageKey, levels.read(), ConsistencyLevel.EACH_QUORUM, step),
+                bytes,
+                () -> state.changeAsync(storageKey, levels.read(), state.conditional(levels), step),
                 result -> result);
     }
 

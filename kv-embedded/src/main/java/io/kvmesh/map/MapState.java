@@ -11,6 +11,7 @@ import io.kvmesh.coordinator.BulkCalls;
 import io.kvmesh.coordinator.Coordinator;
 import io.kvmesh.coordinator.MapScan;
 import io.kvmesh.coordinator.Operation;
+import io.kvmesh.coordinator.Quorum;
 import io.kvmesh.coordinator.RangeScan;
 import io.kvmesh.coordinator.ReadOperation;
 import io.kvmesh.coordinator.Step;
@@ -366,6 +367,9 @@ public final class MapState<K, V> {
     WriteOperation write(Key key, byte @Nullable [] value, Levels levels, long deadlineNanos) {
         requireOpen();
         requireNotChanging(key);
+        if (agreement.atomic() && (!levels.write().isMajority() || levels.writeQuorum() == Quorum.SLOPPY)) {
+            throw notAtomic(levels.toString(), "a strict majority");
+        }
         return coordinator.write(
                 descriptor, key, value, timeToLiveMicros(levels), levels.write(), levels.writeQuorum(), deadlineNanos);
     }
@@ -375,6 +379,23 @@ public final class MapState<K, V> {
             throw new IllegalArgumentException("keys of map '" + name() + "' cannot be read at " + level
                     + ", which is for writes only: use with(readLevel, writeLevel)");
         }
+        if (agreement.atomic() && !level.isMajority()) {
+            throw notAtomic("reading at " + level, "a majority");
+        }
+    }
+
+    /** The level of a method that depends on the value before. */
+    ConsistencyLevel conditional(Levels levels) {
+        ConsistencyLevel level = levels.conditional();
+        if (agreement.atomic() && level != ConsistencyLevel.EACH_QUORUM && level != ConsistencyLevel.ALL) {
+            throw notAtomic("conditional methods at " + level, "a majority in every data centre");
+        }
+        return level;
+    }
+
+    private IllegalArgumentException notAtomic(String asked, String needed) {
+        return new IllegalArgumentException(
+                "map '" + name() + "' is declared atomic() and refuses " + asked + ": it needs " + needed);
     }
 
     /** Throws if the store is closed, or the map is dropped. */

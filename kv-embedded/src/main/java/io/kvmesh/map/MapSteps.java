@@ -9,7 +9,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * What each method of a map that depends on the value before makes of the cell of its key. Immutable, safe for any
- * thread. Arguments are checked and encoded at once, in the caller's thread.
+ * thread. Arguments are checked at once, in the caller's thread.
  */
 final class MapSteps<K, V> {
     private final MapState<K, V> state;
@@ -29,20 +29,20 @@ final class MapSteps<K, V> {
                 cell == null || !state.isLive(cell) ? Step.keep(null) : Step.write(null, state.decodeIfPossible(cell));
     }
 
-    Function<@Nullable Cell, Step<V>> putIfAbsent(V value) {
-        byte[] encoded = state.encodeValue(value);
+    Function<@Nullable Cell, Step<V>> putIfAbsent(byte[] encoded) {
+
         return of(old -> old == null ? write(encoded, null) : Step.keep(old));
     }
 
-    Function<@Nullable Cell, Step<V>> replace(V value) {
-        byte[] encoded = state.encodeValue(value);
+    Function<@Nullable Cell, Step<V>> replace(byte[] encoded) {
+
         return cell ->
                 cell == null || !state.isLive(cell) ? Step.keep(null) : write(encoded, state.decodeIfPossible(cell));
     }
 
-    Function<@Nullable Cell, Step<Boolean>> replace(V oldValue, V newValue) {
+    Function<@Nullable Cell, Step<Boolean>> replace(V oldValue, byte[] encoded) {
         Objects.requireNonNull(oldValue, "oldValue");
-        byte[] encoded = state.encodeValue(newValue);
+
         return of(old -> oldValue.equals(old) ? write(encoded, true) : Step.keep(false));
     }
 
@@ -50,9 +50,9 @@ final class MapSteps<K, V> {
         return of(old -> old != null && old.equals(value) ? Step.write(null, true) : Step.keep(false));
     }
 
-    Function<@Nullable Cell, Step<Boolean>> putIfVersion(V value, String version) {
+    Function<@Nullable Cell, Step<Boolean>> putIfVersion(byte[] encoded, String version) {
         Objects.requireNonNull(version, "version");
-        byte[] encoded = state.encodeValue(value);
+
         return cell -> isAt(cell, version) ? write(encoded, true) : Step.keep(false);
     }
 

@@ -28,6 +28,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.BooleanSupplier;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -101,7 +102,11 @@ final class MapRegistry {
         MapState<K, V> state = known(spec);
         if (state == null) {
             Types<K, V> types = typesOf(spec);
-            state = take(spec, types, Agreement.first(types.keys.name(), types.values.name()), OWN_BYTES);
+            state = take(
+                    spec,
+                    types,
+                    Agreement.first(types.keys.name(), types.values.name()).with(spec),
+                    OWN_BYTES);
             synchronized (this) {
                 ownOpen.add(spec.name());
             }
@@ -110,11 +115,20 @@ final class MapRegistry {
     }
 
     private <K, V> DistributedKvMap<K, V> view(MapSpec<K, V> spec, MapState<K, V> state) {
-        ConsistencyLevel read = spec.readConsistency().orElse(config.readConsistency());
-        ConsistencyLevel write = spec.writeConsistency().orElse(config.writeConsistency());
-        boolean sloppy = spec.sloppyQuorum().orElse(config.sloppyQuorum());
+        boolean atomic = state.agreement().atomic();
+        UnaryOperator<ConsistencyLevel> allowed =
+                level -> atomic && !level.isMajority() ? ConsistencyLevel.LOCAL_QUORUM : level;
+        ConsistencyLevel read = spec.readConsistency().orElse(allowed.apply(config.readConsistency()));
+        ConsistencyLevel write = spec.writeConsistency().orElse(allowed.apply(config.writeConsistency()));
+        boolean sloppy = spec.sloppyQuorum().orElse(config.sloppyQuorum() && !atomic);
         return new DistributedKvMap<>(
-                state, new Levels(read, write, sloppy ? Quorum.SLOPPY : Quorum.STRICT, Levels.AS_THE_MAP_SAYS));
+                state,
+                new Levels(
+                        read,
+                        write,
+                        spec.conditionalConsistency(),
+                        sloppy ? Quorum.SLOPPY : Quorum.STRICT,
+                        Levels.AS_THE_MAP_SAYS));
     }
 
     /**

@@ -286,6 +286,7 @@ public final class Node implements AutoCloseable {
     /** Whatever the levels of this store are, what these maps tell has to be exact. */
     private <V> DistributedKvMap<String, V> toolMap(String name, Class<V> valueType) {
         return maps.openOwn(MapSpec.of(name, String.class, valueType)
+                .atomic()
                 .withConsistency(ConsistencyLevel.QUORUM, ConsistencyLevel.QUORUM));
     }
 
