@@ -27,7 +27,7 @@ import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.transport.Messenger;
 import io.kvmesh.transport.Verb;
 import java.util.ArrayList;
-import java.util.Iterator;
+import java.util.Collections;
 import java.util.List;
 import java.util.TreeMap;
 import java.util.TreeSet;
@@ -55,7 +55,7 @@ final class HintDispatcher implements HintReplay.Replays {
     private final Supplier<ClusterView> view;
     private final Replica replica;
     private final Clock clock;
-    private final Scheduler scheduler;
+
     private final Settler settler;
     private final HintLimits limits;
     private final long windowMicros;
@@ -63,6 +63,7 @@ final class HintDispatcher implements HintReplay.Replays {
     private final Throttle throttle;
     private final Job looks;
     private final TreeMap<NodeId, HintReplay> replays = new TreeMap<>();
+    private int runs;
     private boolean closed;
 
     HintDispatcher(
@@ -83,7 +84,7 @@ final class HintDispatcher implements HintReplay.Replays {
         this.view = view;
         this.replica = replica;
         this.clock = clock;
-        this.scheduler = scheduler;
+
         this.settler = settler;
         this.limits = limits;
         this.windowMicros = windowMicros;
@@ -106,11 +107,7 @@ final class HintDispatcher implements HintReplay.Replays {
         if (closed) {
             return Job.WHEN_ASKED;
         }
-        lookAtAll();
-        return LOOK_NANOS;
-    }
 
-    private void lookAtAll() {
         try {
             book.expire(clock.wallMicros() - windowMicros);
             book.kept()
@@ -120,21 +117,14 @@ final class HintDispatcher implements HintReplay.Replays {
         } catch (HintStoreException e) {
             LOG.warn("Hints cannot be replayed now; it is tried again", e);
         }
-        proceedAll(List.copyOf(replays.values()).iterator());
-    }
-
-    /** Each on its own: what keeps one target from its hints is nothing to the others. */
-    private void proceedAll(Iterator<HintReplay> left) {
-        try {
-            while (left.hasNext()) {
-                HintReplay replay = left.next();
-                proceed(replay, replay::proceed);
-            }
-        } finally {
-            if (left.hasNext()) {
-                proceedAll(left);
-            }
+        List<HintReplay> inTurn = new ArrayList<>(replays.values());
+        // Another one is first each time: all share the bytes, and a failure ends the run.
+        Collections.rotate(inTurn, ++runs);
+        long waitNanos = LOOK_NANOS;
+        for (HintReplay replay : inTurn) {
+            waitNanos = Math.min(waitNanos, proceed(replay));
         }
+        return waitNanos;
     }
 
     @Override
@@ -158,14 +148,11 @@ final class HintDispatcher implements HintReplay.Replays {
     }
 
     @Override
-    public void wakeAfter(HintReplay replay, long nanos) {
-        scheduler.schedule(Lane.HINT, nanos, () -> proceed(replay, replay::onTimer));
-    }
-
-    @Override
     public void send(HintReplay replay, Hint hint, List<NodeId> recipients, RingEpoch epoch) {
-        Consumer<Outcome> listener = outcome ->
-                scheduler.schedule(Lane.HINT, 0, () -> proceed(replay, () -> replay.onOutcome(hint, outcome)));
+        Consumer<Outcome> listener = outcome -> {
+            replay.onOutcome(hint, outcome);
+            looks.runSoon();
+        };
         MapDescriptor map = engine.map(hint.map());
         if (map == null) {
             LOG.debug("A hint for {} is of map {}, which is not known here any more", hint.target(), hint.map());
@@ -316,14 +303,12 @@ final class HintDispatcher implements HintReplay.Replays {
     }
 
     /** What the store refuses is tried again at a later look. */
-    private void proceed(HintReplay replay, Runnable step) {
-        if (closed || replays.get(replay.target()) != replay) {
-            return;
-        }
+    private long proceed(HintReplay replay) {
         try {
-            step.run();
+            return replay.proceed();
         } catch (HintStoreException e) {
             LOG.warn("Hints cannot be replayed now; it is tried again", e);
+            return LOOK_NANOS;
         } catch (RuntimeException | Error e) {
             // Nobody knows what it still waits for. The next look begins anew, as after a restart.
             replays.remove(replay.target());

@@ -4,15 +4,18 @@ import io.kvmesh.membership.ClusterView;
 import io.kvmesh.metadata.Hint;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
-import io.kvmesh.ring.Ring;
+import io.kvmesh.runtime.Job;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Replays the hints for one target. Confined to the hint lane.
+ * Replays the hints for one target, as a part of the job of {@link HintDispatcher}. Confined to the hint lane; answers
+ * may come on any thread.
  *
  * <ol>
  *   <li>A pass goes through all hints for the target in the order of their creation, and sends so many at once as are
@@ -39,27 +42,39 @@ final class HintReplay {
     private final NodeId target;
     private final HintBook book;
     private final Replays replays;
-    private final ArrayDeque<Hint> page = new ArrayDeque<>();
+    private final Queue<Answer> answers = new ConcurrentLinkedQueue<>();
     private final List<Hint> delivered = new ArrayList<>();
     private boolean targetWasAlive;
-    private boolean passIsOn;
-    private boolean passIsCutShort;
-    private boolean timerIsSet;
-    /** Whether the pass left hints behind that are worth another one although nothing changed. */
-    private boolean leftBehind;
-    /** Whether some of them are for others than the target. */
-    private boolean owedToOthers;
-
-    private long afterId;
     private int inFlight;
-    private int passedOver;
     private long pauseNanos = PAUSE_NANOS_MIN;
-    private boolean pausing;
     private long notBeforeNanos;
-    /** The rings by which the last pass found out where hints go. */
-    private @Nullable Ring passRing;
+    private @Nullable Pass present;
+    private @Nullable Pass last;
 
-    private @Nullable Ring passOtherRing;
+    private record Answer(Hint hint, Outcome outcome) {}
+
+    /** One walk through the hints. */
+    private static final class Pass {
+        /** By which it found out where hints go. */
+        final ClusterView view;
+
+        final ArrayDeque<Hint> page = new ArrayDeque<>();
+        long afterId = Hint.NO_ID;
+        boolean cutShort;
+        /** Whether it left hints behind that are worth another pass although nothing changed. */
+        boolean leftBehind;
+        /** Whether some of them are for others than the target. */
+        boolean owedToOthers;
+
+        Pass(ClusterView view) {
+            this.view = view;
+        }
+
+        void leaveBehind(Hint hint, HintRoute route) {
+            leftBehind = true;
+            owedToOthers |= route.isDetour(hint);
+        }
+    }
 
     /** What became of a hint. */
     enum Outcome {
@@ -82,11 +97,8 @@ final class HintReplay {
         /** How long no hint may be sent to anybody, for the sake of the bound of bytes per second. */
         long waitNanos();
 
-        /** Calls {@link HintReplay#onTimer()} after a time. */
-        void wakeAfter(HintReplay replay, long nanos);
-
         /**
-         * Sends a hint, and calls {@link HintReplay#onOutcome} on the hint lane, later.
+         * Sends a hint, and calls {@link HintReplay#onOutcome} once.
          *
          * @param epoch the state of the ring by which the recipients were chosen
          */
@@ -108,124 +120,91 @@ final class HintReplay {
         return inFlight == 0 && delivered.isEmpty();
     }
 
-    /** Does what can be done now. */
-    void proceed() {
+    /** Takes the answer to one hint, for the next step. */
+    void onOutcome(Hint hint, Outcome outcome) {
+        answers.add(new Answer(hint, outcome));
+    }
+
+    /** Does what can be done now, and tells after how long it can do more without an answer. */
+    long proceed() {
         ClusterView view = replays.view();
+        Pass pass = pass(view);
+        if (pass == null) {
+            return Job.WHEN_ASKED;
+        }
+        takeAnswers(pass, view);
+        int passedOver = 0;
+        while (!pass.cutShort && inFlight < replays.inFlightMax() && hasNext(pass)) {
+            Hint hint = pass.page.getFirst();
+            HintRoute route = HintRoute.of(view, hint);
+            long waitNanos = route.open() ? replays.waitNanos() : ++passedOver > PASSED_OVER_AT_ONCE ? YIELD_NANOS : 0;
+            if (waitNanos > 0) {
+                return waitNanos;
+            }
+            pass.afterId = pass.page.removeFirst().id();
+            if (route.open()) {
+                inFlight++;
+                replays.send(this, hint, route.recipients(), view.epoch());
+            } else if (route.isDetour(hint)) {
+                // When the target is back, that is noticed; when others are, it is not.
+                pass.leaveBehind(hint, route);
+            }
+        }
+        if (inFlight == 0) {
+            end(pass);
+        }
+        return Job.WHEN_ASKED;
+    }
+
+    /** The pass that is on, or a new one if it is time for that. */
+    private @Nullable Pass pass(ClusterView view) {
         boolean alive = view.isAlive(target);
         if (alive && !targetWasAlive) {
             pauseNanos = PAUSE_NANOS_MIN;
-            pausing = false;
+            last = null;
         }
         targetWasAlive = alive;
-        if (!passIsOn && !beginPass(view, alive)) {
-            return;
+        Pass before = last;
+        boolean isDue = before == null
+                || before.view.ring() != view.ring()
+                || before.view.otherRing() != view.otherRing()
+                || ((alive || before.owedToOthers) && replays.nowNanos() - notBeforeNanos >= 0);
+        if (present == null && isDue) {
+            present = new Pass(view);
         }
-        passedOver = 0;
-        while (!timerIsSet && !passIsCutShort && inFlight < replays.inFlightMax()) {
-            Hint hint = next();
-            if (hint == null) {
-                break;
-            }
-            sendOrPassOver(view, hint);
-        }
-        if (!timerIsSet && inFlight == 0 && page.isEmpty()) {
-            endPass();
-        }
+        return present;
     }
 
-    /** The time that it asked for is over. */
-    void onTimer() {
-        timerIsSet = false;
-        proceed();
-    }
-
-    /** Takes the answer to one hint. */
-    void onOutcome(Hint hint, Outcome outcome) {
-        inFlight--;
-        if (outcome == Outcome.DELIVERED) {
-            delivered.add(hint);
-            pauseNanos = PAUSE_NANOS_MIN;
-        } else {
-            leaveBehind(hint, HintRoute.of(replays.view(), hint));
-            if (outcome == Outcome.UNANSWERED) {
-                passIsCutShort = true;
-                page.clear();
+    private void takeAnswers(Pass pass, ClusterView view) {
+        for (Answer answer = answers.poll(); answer != null; answer = answers.poll()) {
+            inFlight--;
+            if (answer.outcome() == Outcome.DELIVERED) {
+                delivered.add(answer.hint());
+                pauseNanos = PAUSE_NANOS_MIN;
+            } else {
+                pass.leaveBehind(answer.hint(), HintRoute.of(view, answer.hint()));
+                pass.cutShort |= answer.outcome() == Outcome.UNANSWERED;
             }
         }
-        if (delivered.size() >= REMOVED_AT_ONCE || inFlight == 0) {
+        if (delivered.size() >= REMOVED_AT_ONCE) {
             removeDelivered();
         }
-        proceed();
     }
 
-    private boolean beginPass(ClusterView view, boolean alive) {
-        boolean sameRing = passRing == view.ring() && passOtherRing == view.otherRing();
-        if (!alive && sameRing && !owedToOthers) {
-            return false;
-        }
-        if (pausing && sameRing && notBeforeNanos - replays.nowNanos() > 0) {
-            return false;
-        }
-        passIsOn = true;
-        passIsCutShort = false;
-        pausing = false;
-        leftBehind = false;
-        owedToOthers = false;
-        afterId = Hint.NO_ID;
-        passRing = view.ring();
-        passOtherRing = view.otherRing();
-        return true;
+    private boolean hasNext(Pass pass) {
+        return !pass.page.isEmpty() || pass.page.addAll(book.page(target, pass.afterId));
     }
 
-    private @Nullable Hint next() {
-        if (page.isEmpty()) {
-            page.addAll(book.page(target, afterId));
-        }
-        return page.peekFirst();
-    }
-
-    private void sendOrPassOver(ClusterView view, Hint hint) {
-        HintRoute route = HintRoute.of(view, hint);
-        long waitNanos = route.open() ? replays.waitNanos() : 0;
-        if (waitNanos > 0) {
-            wakeAfter(waitNanos);
-            return;
-        }
-        page.removeFirst();
-        afterId = hint.id();
-        if (route.open()) {
-            inFlight++;
-            replays.send(this, hint, route.recipients(), view.epoch());
-            return;
-        }
-        // When the target is back, that is noticed; when others are, it is not.
-        if (route.isDetour(hint)) {
-            leaveBehind(hint, route);
-        }
-        passedOver++;
-        if (passedOver >= PASSED_OVER_AT_ONCE) {
-            wakeAfter(YIELD_NANOS);
-        }
-    }
-
-    private void leaveBehind(Hint hint, HintRoute route) {
-        leftBehind = true;
-        owedToOthers |= route.isDetour(hint);
-    }
-
-    private void wakeAfter(long nanos) {
-        timerIsSet = true;
-        replays.wakeAfter(this, nanos);
-    }
-
-    private void endPass() {
-        passIsOn = false;
-        pausing = true;
-        long pause = passIsCutShort ? pauseNanos : leftBehind ? LEFT_BEHIND_PAUSE_NANOS : 0;
-        notBeforeNanos = replays.nowNanos() + pause;
-        if (passIsCutShort) {
+    private void end(Pass pass) {
+        present = null;
+        last = pass;
+        pass.page.clear();
+        notBeforeNanos =
+                replays.nowNanos() + (pass.cutShort ? pauseNanos : pass.leftBehind ? LEFT_BEHIND_PAUSE_NANOS : 0);
+        if (pass.cutShort) {
             pauseNanos = Math.min(2 * pauseNanos, PAUSE_NANOS_MAX);
         }
+        removeDelivered();
     }
 
     /** A failure of the store leaves them to be sent again, which does no harm. */

@@ -8,64 +8,21 @@ import io.kvmesh.model.Mutation;
 import io.kvmesh.model.Version;
 import io.kvmesh.replica.PageMessages.KeyedCell;
 import io.kvmesh.replica.Replica;
-import io.kvmesh.runtime.Lane;
-import io.kvmesh.runtime.Scheduler;
 import io.kvmesh.runtime.Signal;
 import io.kvmesh.storage.WriteCallback;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicReference;
-import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
-/**
- * Writes cells of other members, as fast as the memtables take them, and waits for all of them to be in the log.
- * Guarded by its own monitor; its steps follow each other.
- */
+/** Writes cells of other members, as fast as the memtables take them. Stateless; for jobs. */
 final class LocalWrites {
     /** After so long memtables that were full have room again. */
     private static final long OVERLOAD_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
     /** How many cells are written at once: as few as leave no other writer waiting for long. */
     private static final int BATCH_CELLS = 100;
 
-    private final Replica replica;
-    private final Scheduler scheduler;
-    private final MapId map;
-    private final List<KeyedCell> cells;
-    private final Consumer<@Nullable KvException> listener;
-    /** The first cell that is not written yet. */
-    private int next;
-    /** The batches under way, and one until all are. */
-    private int pending = 1;
-
-    private @Nullable KvException failure;
-
-    private LocalWrites(
-            Replica replica,
-            Scheduler scheduler,
-            MapId map,
-            List<KeyedCell> cells,
-            Consumer<@Nullable KvException> listener) {
-        this.replica = replica;
-        this.scheduler = scheduler;
-        this.map = map;
-        this.cells = List.copyOf(cells);
-        this.listener = listener;
-    }
-
-    /**
-     * Writes in the calling thread as far as there is room, else later.
-     *
-     * @param listener told once, on any thread: null when all is written, or what failed
-     */
-    static void start(
-            Replica replica,
-            Scheduler scheduler,
-            MapId map,
-            List<KeyedCell> cells,
-            Consumer<@Nullable KvException> listener) {
-        new LocalWrites(replica, scheduler, map, cells, listener).proceed();
-    }
+    private LocalWrites() {}
 
     /**
      * Writes all of them, and waits until they are in the log.
@@ -73,101 +30,54 @@ final class LocalWrites {
      * @throws StoreException if they cannot be stored
      */
     static void write(RepairSeams seams, MapId map, List<KeyedCell> cells) {
-        Signal over = new Signal();
-        AtomicReference<@Nullable KvException> failure = new AtomicReference<>();
-        start(seams.replica(), seams.scheduler(), map, cells, reason -> {
-            failure.set(reason);
-            over.fire();
-        });
-        seams.jobs().await(over);
-        KvException reason = failure.get();
-        if (reason != null) {
-            throw new StoreException("what other members have cannot be stored: " + reason.getMessage(), reason);
-        }
-    }
-
-    private void proceed() {
-        while (next < cells.size() && !hasFailed()) {
-            int end = Math.min(cells.size(), next + BATCH_CELLS);
-            if (!write(cells.subList(next, end))) {
-                scheduler.schedule(Lane.COMPACT, OVERLOAD_PAUSE_NANOS, this::proceed);
-                return;
+        List<Batch> begun = new ArrayList<>();
+        for (int from = 0; from < cells.size(); from += BATCH_CELLS) {
+            List<KeyedCell> some = cells.subList(from, Math.min(cells.size(), from + BATCH_CELLS));
+            Batch batch = new Batch();
+            begin(seams.replica(), map, some, batch);
+            while (batch.failure instanceof OverloadedException) {
+                seams.jobs().pause(OVERLOAD_PAUSE_NANOS);
+                batch = new Batch();
+                begin(seams.replica(), map, some, batch);
             }
-            next = end;
+            begun.add(batch);
         }
-        ended();
+        // Only now, so that the batches share a sync.
+        for (Batch batch : begun) {
+            seams.jobs().await(batch);
+            KvException reason = batch.failure;
+            if (reason != null) {
+                throw new StoreException("what other members have cannot be stored: " + reason.getMessage(), reason);
+            }
+        }
     }
 
-    /** False if the store is overloaded, and the cells are to be written again. */
-    private boolean write(List<KeyedCell> batch) {
-        synchronized (this) {
-            pending++;
-        }
-        BatchWrite write = new BatchWrite(this);
+    /** Writes all of them at once, or none, without waiting. */
+    static void begin(Replica replica, MapId map, List<KeyedCell> cells, WriteCallback callback) {
         try {
             replica.copyAll(
-                    batch.stream()
+                    cells.stream()
                             .map(cell -> new Mutation(map, cell.key(), cell.cell()))
                             .toList(),
-                    write);
+                    callback);
         } catch (KvException e) {
-            write.onFailed(e);
+            callback.onFailed(e);
         }
-        return !write.isRefusedAtOnce();
     }
 
-    private synchronized boolean hasFailed() {
-        return failure != null;
-    }
-
-    private synchronized void failed(KvException reason) {
-        failure = reason;
-    }
-
-    private void ended() {
-        KvException reason;
-        synchronized (this) {
-            pending--;
-            if (pending > 0) {
-                return;
-            }
-            reason = failure;
-        }
-        listener.accept(reason);
-    }
-
-    /** Takes the engine's answer to one batch. Guarded by its own monitor. */
-    private static final class BatchWrite implements WriteCallback {
-        private final LocalWrites writes;
-        private boolean overloaded;
-        /** Whether the call of the engine returned: what is refused later is not written again. */
-        private boolean returned;
-
-        BatchWrite(LocalWrites writes) {
-            this.writes = writes;
-        }
+    /** Fires with the engine's answer. */
+    private static final class Batch extends Signal implements WriteCallback {
+        volatile @Nullable KvException failure;
 
         @Override
         public void onWritten(@Nullable Version newer) {
-            writes.ended();
+            fire();
         }
 
         @Override
         public void onFailed(KvException reason) {
-            boolean again;
-            synchronized (this) {
-                again = reason instanceof OverloadedException && !returned;
-                overloaded |= again;
-            }
-            if (!again) {
-                writes.failed(reason);
-            }
-            writes.ended();
-        }
-
-        synchronized boolean isRefusedAtOnce() {
-            returned = true;
-            return overloaded;
+            failure = reason;
+            fire();
         }
     }
 }

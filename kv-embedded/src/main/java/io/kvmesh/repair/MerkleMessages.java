@@ -209,6 +209,9 @@ final class MerkleMessages {
 
     static List<KeyedCell> readCells(ByteReader from) {
         int count = from.readCount(4 + Key.PARTITION_BYTES + 1 + VERSION_BYTES);
+        if (count < 1 || count > KEYS_MAX) {
+            throw new MalformedBytesException(count + " cells were pushed; 1 to " + KEYS_MAX + " are allowed");
+        }
         List<KeyedCell> cells = new ArrayList<>(count);
         for (int i = 0; i < count; i++) {
             cells.add(new KeyedCell(readKey(from), ReplicaMessages.readCell(from)));

@@ -1,6 +1,7 @@
 package io.kvmesh.repair;
 
 import io.kvmesh.api.KvException;
+import io.kvmesh.api.OverloadedException;
 import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.codec.MalformedBytesException;
@@ -10,11 +11,13 @@ import io.kvmesh.model.HybridClock;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.MapId;
+import io.kvmesh.model.Version;
 import io.kvmesh.repair.MerkleMessages.Opening;
 import io.kvmesh.repair.MerkleMessages.Statement;
 import io.kvmesh.replica.PageMessages.KeyedCell;
 import io.kvmesh.replica.ReplicaMessages;
 import io.kvmesh.runtime.Lane;
+import io.kvmesh.storage.WriteCallback;
 import io.kvmesh.transport.InboundRequest;
 import io.kvmesh.transport.Verb;
 import java.util.ArrayList;
@@ -169,11 +172,20 @@ public final class MerkleService {
                 return;
             }
         }
-        LocalWrites.start(seams.replica(), seams.scheduler(), map, cells, failure -> {
-            if (failure == null) {
+        LocalWrites.begin(seams.replica(), map, cells, new WriteCallback() {
+            @Override
+            public void onWritten(@Nullable Version newer) {
                 answer(request, SMALL_REPLY_BYTES, reply -> {});
-            } else {
-                refuse(request, String.valueOf(failure.getMessage()));
+            }
+
+            @Override
+            public void onFailed(KvException reason) {
+                if (reason instanceof OverloadedException) {
+                    // The job that asks does the waiting.
+                    request.replyOverloaded();
+                } else {
+                    refuse(request, String.valueOf(reason.getMessage()));
+                }
             }
         });
     }

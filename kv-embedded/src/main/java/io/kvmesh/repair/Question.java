@@ -22,8 +22,8 @@ import org.jspecify.annotations.Nullable;
  */
 final class Question implements PeerCall.Asker {
     static final long ANSWER_NANOS = TimeUnit.SECONDS.toNanos(10);
-    /** How often a silent member is asked: a large partition is read for minutes before its tree can be told. */
-    private static final int TRIES_MAX = 60;
+    /** How long a question is repeated: a large partition is read for minutes before its tree can be told. */
+    private static final long PATIENCE_NANOS = TimeUnit.MINUTES.toNanos(10);
 
     private static final long OVERLOAD_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
 
@@ -78,12 +78,11 @@ final class Question implements PeerCall.Asker {
      * @throws io.kvmesh.api.KvException if there is no answer, a refusal, or an answer that cannot be read
      */
     static <T> T compare(RepairSeams seams, NodeId peer, ByteWriter payload, Function<ByteReader, T> reading) {
-        int tries = 0;
+        long endNanos = seams.clock().monotonicNanos() + PATIENCE_NANOS;
         while (true) {
             Question question = new Question(seams, peer);
             question.await(Verb.MERKLE, payload.length(), to -> to.putBytes(payload.array(), 0, payload.length()));
-            tries++;
-            if (tries == TRIES_MAX || !question.isToBeRepeated()) {
+            if (seams.clock().monotonicNanos() - endNanos >= 0 || !question.isToBeRepeated()) {
                 return question.read((status, answer) -> {
                     String reason = MerkleMessages.readRefusal(status, answer);
                     if (reason != null) {

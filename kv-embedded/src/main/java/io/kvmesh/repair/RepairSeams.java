@@ -8,7 +8,6 @@ import io.kvmesh.replica.Replica;
 import io.kvmesh.replica.Settler;
 import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.Jobs;
-import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
 import io.kvmesh.runtime.Signal;
 import io.kvmesh.storage.Clearings;
@@ -90,19 +89,5 @@ public record RepairSeams(
     /** Lets a job wait until so many bytes are paid for. */
     void pay(long bytes) {
         jobs.pause(bytes * TimeUnit.SECONDS.toNanos(1) / BYTES_PER_SECOND_MAX);
-    }
-
-    /** Goes on in the background. */
-    void later(Runnable step) {
-        later(0, step);
-    }
-
-    /** Goes on in the background when so many bytes are paid for. */
-    void laterThan(long bytes, Runnable step) {
-        later(bytes * TimeUnit.SECONDS.toNanos(1) / BYTES_PER_SECOND_MAX, step);
-    }
-
-    void later(long delayNanos, Runnable step) {
-        scheduler.schedule(Lane.COMPACT, delayNanos, step);
     }
 }

@@ -3,9 +3,11 @@ package io.kvmesh.repair;
 import io.kvmesh.api.KvException;
 import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.model.MapId;
+import io.kvmesh.runtime.Job;
 import io.kvmesh.transport.InboundRequest;
 import io.kvmesh.transport.PeerId;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -26,6 +28,7 @@ final class ServedTrees {
     static final int WAITING_MAX = 4;
 
     private final RepairSeams seams;
+    private final Job job;
     private final Map<Name, Served> trees = new LinkedHashMap<>();
 
     private record Name(PeerId peer, CompareScope scope, int levels) {}
@@ -42,6 +45,7 @@ final class ServedTrees {
 
     ServedTrees(RepairSeams seams) {
         this.seams = seams;
+        this.job = seams.jobs().add("building trees for other members", this::buildAll);
     }
 
     /** Calls one of the two, now or in the background, unless the request expires before. */
@@ -53,13 +57,13 @@ final class ServedTrees {
             Consumer<String> onFailed) {
         Name name = new Name(request.from(), scope, levels);
         MerkleTree ready;
-        boolean begins = false;
+
         synchronized (this) {
             Served served = trees.get(name);
             if (served == null) {
                 served = new Served();
                 trees.put(name, served);
-                begins = true;
+
                 dropOldest();
             }
             ready = served.tree;
@@ -73,9 +77,8 @@ final class ServedTrees {
         }
         if (ready != null) {
             onTree.accept(ready);
-        } else if (begins) {
-            TreeBuilding building = new TreeBuilding(seams.engine(), scope);
-            seams.later(() -> build(name, building));
+        } else {
+            job.runSoon();
         }
     }
 
@@ -87,20 +90,34 @@ final class ServedTrees {
         }
     }
 
-    /** Reads on, or answers when all is read. Whatever fails, the next request begins anew. */
-    private void build(Name name, TreeBuilding building) {
-        try {
-            if (building.isDone()) {
-                answer(name, building.builder().build(name.levels()));
-            } else {
-                seams.laterThan(building.step(), () -> build(name, building));
+    /** Builds the trees that are waited for by turns, so that a large partition holds up no small one. */
+    private long buildAll() {
+        Map<Name, TreeBuilding> begun = new HashMap<>();
+        for (List<Name> names = awaited(); !names.isEmpty(); names = awaited()) {
+            begun.keySet().retainAll(names);
+            for (Name name : names) {
+                TreeBuilding building =
+                        begun.computeIfAbsent(name, absent -> new TreeBuilding(seams.engine(), name.scope()));
+                try {
+                    seams.pay(building.step());
+                    if (building.isDone()) {
+                        begun.remove(name);
+                        answer(name, building.builder().build(name.levels()));
+                    }
+                } catch (KvException e) {
+                    begun.remove(name);
+                    take(name, null).forEach(each -> each.onFailed().accept(String.valueOf(e.getMessage())));
+                }
             }
-        } catch (KvException e) {
-            take(name, null).forEach(each -> each.onFailed().accept(String.valueOf(e.getMessage())));
-        } catch (RuntimeException | Error e) {
-            take(name, null);
-            throw e;
         }
+        return Job.WHEN_ASKED;
+    }
+
+    private synchronized List<Name> awaited() {
+        return trees.entrySet().stream()
+                .filter(each -> each.getValue().tree == null)
+                .map(Map.Entry::getKey)
+                .toList();
     }
 
     private void answer(Name name, MerkleTree tree) {

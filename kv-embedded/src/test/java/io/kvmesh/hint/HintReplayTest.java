@@ -60,10 +60,10 @@ class HintReplayTest {
         HintReplay replay = replay();
         replay.proceed();
         assertThat(created(network.sent)).containsExactly(1L, 2L, 3L);
-        replay.onOutcome(network.sent.get(0), Outcome.DELIVERED);
+        answer(replay, network.sent.get(0), Outcome.DELIVERED);
         assertThat(created(network.sent)).containsExactly(1L, 2L, 3L, 4L);
         for (int i = 1; i < 7; i++) {
-            replay.onOutcome(network.sent.get(i), Outcome.DELIVERED);
+            answer(replay, network.sent.get(i), Outcome.DELIVERED);
         }
         assertThat(created(network.sent)).containsExactly(1L, 2L, 3L, 4L, 5L, 6L, 7L);
         assertThat(network.recipients).allMatch(recipients -> recipients.equals(List.of(TARGET)));
@@ -78,8 +78,8 @@ class HintReplayTest {
         HintReplay replay = replay();
         replay.proceed();
         assertThat(keptCount()).isEqualTo(2);
-        replay.onOutcome(network.sent.get(1), Outcome.DELIVERED);
-        replay.onOutcome(network.sent.get(0), Outcome.UNANSWERED);
+        answer(replay, network.sent.get(1), Outcome.DELIVERED);
+        answer(replay, network.sent.get(0), Outcome.UNANSWERED);
         assertThat(created(book().page(TARGET, Hint.NO_ID))).containsExactly(1L);
     }
 
@@ -137,9 +137,9 @@ class HintReplayTest {
         book().add(hints(TARGET, 3));
         HintReplay replay = replay();
         replay.proceed();
-        replay.onOutcome(network.sent.get(0), Outcome.REFUSED);
-        replay.onOutcome(network.sent.get(1), Outcome.DELIVERED);
-        replay.onOutcome(network.sent.get(2), Outcome.DELIVERED);
+        answer(replay, network.sent.get(0), Outcome.REFUSED);
+        answer(replay, network.sent.get(1), Outcome.DELIVERED);
+        answer(replay, network.sent.get(2), Outcome.DELIVERED);
         assertThat(created(book().page(TARGET, Hint.NO_ID))).containsExactly(1L);
         replay.proceed();
         assertThat(network.sent).hasSize(3);
@@ -156,9 +156,9 @@ class HintReplayTest {
         replay.proceed();
         replay.proceed();
         assertThat(network.sent).isEmpty();
-        assertThat(network.wakeAfterNanos).containsExactly(500L);
+        assertThat(replay.proceed()).isEqualTo(500L);
         network.waitNanos = 0;
-        replay.onTimer();
+        replay.proceed();
         assertThat(network.sent).hasSize(2);
     }
 
@@ -170,7 +170,7 @@ class HintReplayTest {
         HintReplay replay = replay();
         replay.proceed();
         assertThat(network.recipients).containsExactly(List.of(SELF, OTHER, FOURTH));
-        replay.onOutcome(network.sent.get(0), Outcome.DELIVERED);
+        answer(replay, network.sent.get(0), Outcome.DELIVERED);
         assertThat(book().kept()).isEmpty();
     }
 
@@ -218,9 +218,14 @@ class HintReplayTest {
         assertThat(network.recipients).containsExactly(List.of(SELF, OTHER, FOURTH));
     }
 
+    private static void answer(HintReplay replay, Hint hint, Outcome outcome) {
+        replay.onOutcome(hint, outcome);
+        replay.proceed();
+    }
+
     private void failAll(HintReplay replay, int from, int to) {
         for (int i = from; i < to; i++) {
-            replay.onOutcome(network.sent.get(i), Outcome.UNANSWERED);
+            answer(replay, network.sent.get(i), Outcome.UNANSWERED);
         }
     }
 
@@ -248,7 +253,7 @@ class HintReplayTest {
     private static final class Network implements HintReplay.Replays {
         private final List<Hint> sent = new ArrayList<>();
         private final List<List<NodeId>> recipients = new ArrayList<>();
-        private final List<Long> wakeAfterNanos = new ArrayList<>();
+
         private Set<NodeId> alive = Set.of(SELF, TARGET, OTHER);
         private Ring ring = OF_TARGET;
         private @Nullable Ring otherRing;
@@ -278,11 +283,6 @@ class HintReplayTest {
         @Override
         public long waitNanos() {
             return waitNanos;
-        }
-
-        @Override
-        public void wakeAfter(HintReplay replay, long nanos) {
-            wakeAfterNanos.add(nanos);
         }
 
         @Override

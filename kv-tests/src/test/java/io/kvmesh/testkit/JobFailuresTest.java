@@ -8,6 +8,7 @@ import io.kvmesh.api.Health;
 import io.kvmesh.api.KvMap;
 import io.kvmesh.api.RepairResult;
 import io.kvmesh.api.Watch;
+import io.kvmesh.runtime.RandomSource;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -16,6 +17,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.LongStream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -27,6 +29,8 @@ class JobFailuresTest {
     private static final Duration LIMIT = Duration.ofMinutes(15);
 
     private static final List<String> JOBS = List.of(
+            "acknowledging stalled writes",
+            "building trees for other members",
             "comparing clocks",
             "comparing replicas",
             "comparing this member with others",
@@ -48,7 +52,8 @@ class JobFailuresTest {
             "replaying hints",
             "syncing the log",
             "telling how far the log is",
-            "telling of the health");
+            "telling of the health",
+            "writing again");
 
     private final SimCluster cluster = SimCluster.of(4)
             .configure(builder -> builder.gossipInterval(Duration.ofSeconds(5))
@@ -135,6 +140,23 @@ class JobFailuresTest {
         }
     }
 
+    private void outrunAndFillADisk() {
+        SimDisk disk = cluster.member(0).disk();
+        disk.limitBytes(disk.usedBytes());
+        for (int i = 0; i < KEYS; i++) {
+            map(1).set("full" + i, "x".repeat(4_000));
+        }
+        assertThat(cluster.member(0).store().health().status()).isEqualTo(Health.Status.READ_ONLY);
+        cluster.endFaults();
+        awaitQuiet("the member writes again");
+        RandomSource random = RandomSource.seeded(1);
+        KvMap<Integer, long[]> noise = cluster.member(0).store().map("noise", Integer.class, long[].class);
+        for (int i = 0; i < 4 * KEYS; i++) {
+            noise.set(
+                    i % KEYS, LongStream.generate(random::nextLong).limit(1_000).toArray());
+        }
+    }
+
     @Test
     void whateverAJobThrowsItsWorkIsDone() throws IOException {
         cluster.loop().threads().use(this::next);
@@ -171,7 +193,7 @@ class JobFailuresTest {
         assertThat(repair.join().problems()).isEmpty();
 
         missWritesAndMergeTables();
-
+        outrunAndFillADisk();
         cluster.member(2).kill();
         cluster.runFor(GC_GRACE.multipliedBy(2));
         cluster.member(2).start();
