@@ -6,9 +6,10 @@ import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.KvMap;
 import io.kvmesh.api.RepairResult;
+import io.kvmesh.api.RingInfo;
+import io.kvmesh.api.WriteTimeoutException;
 import io.kvmesh.runtime.RandomSource;
 import io.kvmesh.testkit.DiskImage;
-import io.kvmesh.testkit.LinkSettings;
 import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.SimMember;
 import io.kvmesh.testkit.SimThread;
@@ -44,6 +45,9 @@ final class Errands {
     /** More bytes than fit into a page of a scan or a stream, or into one transfer of a comparison. */
     private static final int KEYS = 1_200;
 
+    /** More than fit into one list of a comparison. */
+    private static final int MANY_KEYS = 4_500;
+
     private static final int VALUE_CHARS = 250;
     private static final Duration LIMIT = Duration.ofMinutes(10);
     private static final Duration OUTAGE_MAX = Duration.ofSeconds(15);
@@ -75,7 +79,9 @@ final class Errands {
         COMPARISON,
         HALF_DELETION,
         RESTART_IN_BALLOTS,
-        CLEARING_IN_BALLOT
+        CLEARING_IN_BALLOT,
+        CLEARING_BEFORE_MOVE,
+        HINT_FOR_LEAVER
     }
 
     /** @param avoided the members that callers leave alone; told by this */
@@ -123,13 +129,15 @@ final class Errands {
             case RESTORE -> restore(member, second);
             case OLDER_COPY -> startOlderCopy(member, second);
             case SECOND_RING -> {
-                miss(second, third);
+                miss(second, third, () -> {});
                 leaveAndFoundAnotherRing(member);
             }
             case COMPARISON -> {
-                miss(member, second);
+                miss(member, second, () -> fill(second, "many", MANY_KEYS, 0));
                 compare(member);
             }
+            case CLEARING_BEFORE_MOVE -> clearBeforeAPartitionMoves(member, second, third);
+            case HINT_FOR_LEAVER -> keepAHintForOneThatLeaves(member, second);
             case HALF_DELETION -> deleteHalfWay(member, second, third);
             case RESTART_IN_BALLOTS -> restartBetweenPromisesAndVotes(member, second, third);
             case CLEARING_IN_BALLOT -> clearBetweenPromisesAndVotes(member, second);
@@ -197,10 +205,7 @@ final class Errands {
 
     private void leaveAndFoundAnotherRing(SimMember member) {
         avoid(List.of(member));
-        Admin admin = member.store().admin();
-        admin.leave();
-        cluster.runUntil("m" + member.index() + " has left", () -> Nemesis.hasLeft(member), LIMIT);
-        member.stop();
+        leave(member);
         checkMaps(Errand.SECOND_RING);
         empty(member);
         cluster.network().isolate(member.index());
@@ -209,10 +214,65 @@ final class Errands {
         cluster.network().heal();
     }
 
+    private void leave(SimMember member) {
+        member.store().admin().leave();
+        cluster.runUntil("m" + member.index() + " has left", () -> Nemesis.hasLeft(member), LIMIT);
+        member.stop();
+    }
+
+    /** A map is read through a replica that missed its clearing, and one that has come to the partition since. */
+    private void clearBeforeAPartitionMoves(SimMember leaving, SimMember away, SimMember clearing) {
+        fill(clearing, "second");
+        miss(away, clearing, () -> {});
+        avoid(cluster.members());
+        leave(leaving);
+        awaitWell();
+        avoid(cluster.members());
+        cluster.network().isolate(clearing.index());
+        check(map(away, "second").get(0) == null, "DeletedKeysStayDeleted", "a cleared value came back");
+        cluster.network().heal();
+        leaving.start();
+    }
+
+    /** A write is kept for a replica that leaves, and must reach all that hold the key afterwards. */
+    private void keepAHintForOneThatLeaves(SimMember writer, SimMember leaving) {
+        avoid(cluster.members());
+        setOnAll("hinted");
+        cluster.network().isolate(writer.index());
+        cluster.settle();
+        map(writer, "hinted").with(ConsistencyLevel.ONE).set(0, "new");
+        long before = leaving.store().admin().ring().number();
+        leaving.store().admin().leave();
+        cluster.runUntil(
+                "the partition has moved",
+                () -> leaving.store().admin().ring().number() > before
+                        && leaving.store().admin().ring().phase() == RingInfo.Phase.STEADY,
+                LIMIT);
+        leaving.stop();
+        cluster.network().heal();
+        cluster.awaitAllAlive();
+        cluster.runUntil(
+                "hints are replayed",
+                () -> writer.store().admin().hints().targets().isEmpty(),
+                LIMIT);
+        for (SimMember replica : replicasOf("hinted", 0)) {
+            check(
+                    !settings.upkeep().hints()
+                            || "new"
+                                    .equals(map(replica, "hinted")
+                                            .with(ConsistencyLevel.ONE)
+                                            .get(0)),
+                    "HintsBringMissedWrites",
+                    "m" + replica.index() + " did not get a hint for a member that has left");
+        }
+        leaving.start();
+    }
+
     /** A member is away while one map is written anew and the other one is cleared. */
-    private void miss(SimMember away, SimMember writer) {
+    private void miss(SimMember away, SimMember writer, Runnable meanwhile) {
         avoid(List.of(away));
         away.stop();
+        meanwhile.run();
         fill(writer, "first");
         map(writer, "second").clear();
         expected.put("second", Map.of());
@@ -292,19 +352,24 @@ final class Errands {
         }
         cluster.runFor(Duration.ofSeconds(2));
         cluster.network().cut(computing.index(), clearing.index());
-        // Its clearing gets a stamp, and arrives when the later ballot is promised.
-        Duration delay = settings.operationTimeout().dividedBy(64);
-        cluster.network().use(LinkSettings.RELIABLE.withDelay(delay, delay));
+        // With a clock that is ahead, the ballot is promised first and has the later stamp all the same.
+        Duration computingTime = settings.operationTimeout().dividedBy(5);
+        computing.clock().jump(computingTime);
+        computing.run("appending", () -> append(computing, "cleared", "new", () -> SimThread.sleep(computingTime)));
+        cluster.runFor(computingTime.dividedBy(16));
         AtomicBoolean cleared = new AtomicBoolean();
         clearing.run("clearing", () -> {
-            map(clearing, "cleared").clear();
-            cleared.set(true);
+            try {
+                map(clearing, "cleared").clear();
+                cleared.set(true);
+            } catch (WriteTimeoutException e) {
+                cluster.loop().note("nothing is known to be cleared: " + e.getMessage());
+            }
         });
-        cluster.runFor(Duration.ofNanos(random.nextLong(8 * delay.toNanos())));
-        computing.run(
-                "appending", () -> append(computing, "cleared", "new", () -> SimThread.sleep(delay.multipliedBy(14))));
         cluster.runFor(settings.operationTimeout().multipliedBy(2));
+        computing.clock().jump(computingTime.negated());
         cluster.endFaults();
+        cluster.runFor(computingTime);
         awaitWell();
         String left = String.valueOf(map(clearing, "cleared").get(0));
         check(!cleared.get() || !left.contains("old"), "ChangesAreAtomic", "'" + left + "' has outlived a clearing");
@@ -330,10 +395,14 @@ final class Errands {
 
     /** Writes all keys anew, and deletes some. */
     private void fill(SimMember writer, String name) {
+        fill(writer, name, KEYS, VALUE_CHARS);
+    }
+
+    private void fill(SimMember writer, String name, int keys, int valueChars) {
         fillings++;
         Map<Integer, String> entries = new TreeMap<>();
-        for (int key = 0; key < KEYS; key++) {
-            entries.put(key, fillings + "/" + key + ".".repeat(VALUE_CHARS));
+        for (int key = 0; key < keys; key++) {
+            entries.put(key, fillings + "/" + key + ".".repeat(valueChars));
         }
         map(writer, name).putAll(entries);
         List<Integer> deleted =
