@@ -248,6 +248,8 @@ final class Operation {
             Cell present = promises.newest();
             Ancestry ancestry = new Ancestry(promises, bases, mesh);
             @Nullable String earlierResult = null;
+            boolean isOneInPresent = inDoubt.values().stream()
+                    .anyMatch(earlier -> ancestry.fateOf(earlier, present) == Ancestry.Fate.IN_PRESENT_VALUE);
             for (Proposal earlier : inDoubt.values()) {
                 switch (ancestry.fateOf(earlier, present)) {
                     case IN_PRESENT_VALUE -> earlierResult = earlier.result();
@@ -256,6 +258,9 @@ final class Operation {
                         return;
                     }
                     case UNKNOWN -> {
+                        if (isOneInPresent) {
+                            continue;
+                        }
                         // Those who have not answered yet may know more.
                         if (promises.isComplete()) {
                             giveUp();
