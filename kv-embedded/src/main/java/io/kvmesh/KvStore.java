@@ -192,6 +192,10 @@ public final class KvStore implements AutoCloseable {
      * Says goodbye to the other members, brings everything to the disk and releases the directory. The member keeps its
      * place in the ring, which {@link Admin#leave} gives up. Idempotent.
      *
+     * <p>If the others would be left without a quorum, it first settles that they go on without this member. It waits
+     * 2 s at most for their agreement, and 20 s in all where it has to bring them what they lack. Then it closes in
+     * any case.
+     *
      * <p>Reads and writes that still wait for other members fail with {@link io.kvmesh.api.StoreClosedException}. All
      * futures complete, and do so before this returns unless what is attached to them takes longer than five seconds.
      * What is attached may itself close the store.

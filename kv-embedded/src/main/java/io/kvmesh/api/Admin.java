@@ -43,10 +43,11 @@ public interface Admin {
     Watch watchHealth(Consumer<Health> listener);
 
     /**
-     * Whether this member may be stopped, or lost, without a key becoming unavailable at QUORUM: all members of the
-     * ring are alive, nothing joins or leaves, every key is stored as often as the configuration asks for, and the
-     * other replicas of each are a quorum by themselves, which takes three copies at least. Replicas whose clocks are
-     * off do not count for that quorum, since they may refuse the writes of others; {@link #health()} names them.
+     * Whether this member may be closed without a key becoming unavailable at QUORUM: all members of the ring are alive
+     * and count, nothing joins or leaves, and the others can go on without this one. They can if they are a quorum of
+     * each key by themselves, which takes three copies, or if the ring is two members that both hold everything.
+     * Replicas whose clocks are off do not count for that, since they may refuse the writes of others;
+     * {@link #health()} names them. Of a crash of one of two it says nothing: see {@link KvSettings#goOnAloneAfter}.
      *
      * <p>It is false while any member has trouble of its own: a disk that takes no writes, damaged tables, reads that
      * it holds back, a job that keeps failing. Members tell each other by gossip, so that is known a moment after it
@@ -80,6 +81,28 @@ public interface Admin {
      * @throws StoreException if the store is alone, or is no {@link MemberStanding#MEMBER} itself
      */
     void removeMember(String nodeId);
+
+    /**
+     * The identities of the members that hold keys and count for no quorum, in their order: the others went on without
+     * them, and they have not got what they missed yet.
+     */
+    default List<String> away() {
+        return List.of();
+    }
+
+    /**
+     * Lets this member serve all that it holds by itself, atomic maps included, until it meets a member that counts.
+     * That holds from when this returns, also after a restart. No effect if nobody else counts.
+     *
+     * <p>The caller vouches that no other member serves. What only the others have is not seen until they are back;
+     * then the newer value of each key stands. A lock may have two holders, and a counter may lose increments, if
+     * another member runs or has gone on without this one.
+     *
+     * @throws StoreException if a member that counts is heard, this one holds no keys of a ring, or its disk fails
+     */
+    default void goOnAlone() {
+        throw new UnsupportedOperationException("this store has no other members");
+    }
 
     StorageInfo storage();
 

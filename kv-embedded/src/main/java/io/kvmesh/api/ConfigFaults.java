@@ -122,9 +122,10 @@ final class ConfigFaults {
         checkName("dataCenter", settings.dataCenter);
         checkName("rack", settings.rack);
         require(
-                settings.weight >= KvConfig.WEIGHT_MIN && settings.weight <= KvConfig.WEIGHT_MAX,
-                "weight " + settings.weight + " must be between " + KvConfig.WEIGHT_MIN + " and "
-                        + KvConfig.WEIGHT_MAX);
+                (settings.weight >= KvConfig.WEIGHT_MIN && settings.weight <= KvConfig.WEIGHT_MAX)
+                        || (settings.weight == 0 && settings.bindHost != null),
+                "weight " + settings.weight + " must be between " + KvConfig.WEIGHT_MIN + " and " + KvConfig.WEIGHT_MAX
+                        + ", or 0 for a witness, which needs bind");
         String replaced = settings.replaces;
         require(
                 replaced == null || NODE_ID.matcher(replaced).matches(),
@@ -155,7 +156,7 @@ final class ConfigFaults {
             copies += ofOne;
         }
         boolean reachable = level.isLocal()
-                ? settings.replication.containsKey(settings.dataCenter)
+                ? settings.replication.containsKey(settings.dataCenter) || settings.weight == 0
                 : level.required(copies) <= copies;
         require(
                 reachable,
@@ -170,6 +171,8 @@ final class ConfigFaults {
         if (!settings.removeAfter.isZero()) {
             between("removeAfter", settings.removeAfter, Duration.ofMinutes(1), Duration.ofDays(3_650));
         }
+        settings.goOnAloneAfter.ifPresent(
+                span -> between("goOnAloneAfter", span, Duration.ZERO, Duration.ofDays(3_650)));
         between("repairInterval", settings.repairInterval, Duration.ofMinutes(1), Duration.ofDays(365));
         between("operationTimeout", settings.operationTimeout, Duration.ofMillis(1), Duration.ofMinutes(10));
         Duration delay = settings.speculativeDelay;

@@ -9,6 +9,8 @@ package io.kvmesh.api;
  * everywhere; {@link #LOCAL_QUORUM} for both does within a data centre, and a data centre sees what another one wrote a
  * little later.
  *
+ * <p>Members that are {@linkplain Admin#away() away} are not among the N, but for {@link #ALL}, which needs them.
+ *
  * <p>A write is sent to all replicas whatever its level is; the level says how many are waited for.
  *
  * <p>{@link #LOCAL_ONE}, {@link #LOCAL_QUORUM} and {@link #EACH_QUORUM} tell data centres apart where the replication

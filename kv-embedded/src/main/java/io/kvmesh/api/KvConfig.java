@@ -22,6 +22,8 @@ public final class KvConfig {
     public static final String DATA_CENTER_DEFAULT = "dc1";
     /** The name of the rack of members that name none. */
     public static final String RACK_DEFAULT = "rack1";
+    /** See {@link KvSettings#goOnAloneAfter}. */
+    public static final Duration GO_ON_ALONE_AFTER_DEFAULT = Duration.ofSeconds(30);
 
     static final int DATA_CENTERS_MAX = 64;
     static final double WEIGHT_MIN = 0.01;
@@ -68,6 +70,7 @@ public final class KvConfig {
     private final Duration hintWindow;
     private final boolean sloppyQuorum;
     private final Duration removeAfter;
+    private final Optional<Duration> goOnAloneAfter;
     private final Optional<String> replaces;
     private final Duration repairInterval;
     private final long streamBytesPerSecond;
@@ -114,6 +117,7 @@ public final class KvConfig {
         hintWindow = settings.hintWindow;
         sloppyQuorum = settings.sloppyQuorum;
         removeAfter = settings.removeAfter;
+        goOnAloneAfter = settings.goOnAloneAfter;
         replaces = Optional.ofNullable(settings.replaces);
         repairInterval = settings.repairInterval;
         streamBytesPerSecond = settings.streamBytesPerSecond;
@@ -288,6 +292,11 @@ public final class KvConfig {
     /** How long a member may be dead before it is taken out of the ring; zero for ever. */
     public Duration removeAfter() {
         return removeAfter;
+    }
+
+    /** As set, zero for never; empty if it follows from the ring. */
+    public Optional<Duration> goOnAloneAfter() {
+        return goOnAloneAfter;
     }
 
     /** The identity of the member whose place a new one takes; empty for a place of its own. */

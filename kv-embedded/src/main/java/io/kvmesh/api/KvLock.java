@@ -14,6 +14,9 @@ import java.util.Optional;
  * before: pass it on with whatever the lock protects, and refuse there what comes with a lower token than the last one.
  *
  * <p>Leases are judged by the wall clocks of members. If these differ, a lease ends that much earlier for others.
+ *
+ * <p>Where one of two members has crashed and there is no witness, calls throw {@link UnavailableException}: see
+ * {@link KvSettings#goOnAloneAfter}.
  */
 public interface KvLock {
     /**

@@ -5,6 +5,9 @@ package io.kvmesh.api;
  *
  * <p>After a pause as many may begin at once as the limit allows for a whole span; then one follows the other evenly.
  * So within any span at most twice the limit are let through. Times are those of the members' wall clocks.
+ *
+ * <p>Where one of two members has crashed and there is no witness, calls throw {@link UnavailableException}: see
+ * {@link KvSettings#goOnAloneAfter}.
  */
 public interface KvRateLimiter {
     /**

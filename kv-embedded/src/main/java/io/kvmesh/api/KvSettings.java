@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import javax.net.ssl.SSLContext;
@@ -66,6 +67,7 @@ public abstract class KvSettings<B extends KvSettings<B>> {
     Duration hintWindow = Duration.ofHours(3);
     boolean sloppyQuorum;
     Duration removeAfter = Duration.ofHours(3);
+    Optional<Duration> goOnAloneAfter = Optional.empty();
 
     @Nullable
     String replaces;
@@ -189,7 +191,13 @@ public abstract class KvSettings<B extends KvSettings<B>> {
         return self();
     }
 
-    /** How much this member should hold, compared with others. Default 1. */
+    /**
+     * How much this member should hold, compared with others: 0.01 to 100, by default 1. It counts when the member
+     * joins.
+     *
+     * <p>0 makes a <em>witness</em>, which holds no keys and votes about who counts for quorums. With a witness one of
+     * two members goes on within seconds when the other one is lost, and never both. Maps can be used through it.
+     */
     public B weight(double value) {
         weight = value;
         return self();
@@ -320,6 +328,25 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      */
     public B removeAfter(Duration value) {
         removeAfter = Objects.requireNonNull(value, "removeAfter");
+        return self();
+    }
+
+    /**
+     * After which silence of the other member one of two goes on alone. It does not apply to a member that is closed,
+     * which costs no wait, to rings of more members, or where there is a witness: see {@link #weight}.
+     *
+     * <p>A member cannot tell a crash from a cut network. After a cut <b>both go on</b>, and when they meet the newer
+     * value of each key stands: updates of the other side are lost. Maps that are {@link MapSpec#atomic()}, locks,
+     * counters and rate limits refuse instead, until both are back or {@link Admin#goOnAlone()} is called.
+     *
+     * <p>A member that has not seen the other one since it was opened waits in any case: the other one may have gone
+     * on.
+     *
+     * @param value up to 3,650 days, or zero for never; less than three gossip intervals counts as three. The default
+     *     is 30 s, and never in a ring that a version without this setting has founded
+     */
+    public B goOnAloneAfter(Duration value) {
+        goOnAloneAfter = Optional.of(Objects.requireNonNull(value, "goOnAloneAfter"));
         return self();
     }
 

@@ -291,6 +291,9 @@ public record MapSpec<K, V>(
      *
      * <p>Calls throw {@link IllegalArgumentException} at levels below a majority, with a sloppy quorum, and with
      * conditional methods that leave out a data centre. Weaker defaults of the store do not apply to the map.
+     *
+     * <p>While one of two members goes on alone because of {@link KvSettings#goOnAloneAfter}, reads and writes throw
+     * {@link UnavailableException}: the other one may run, too.
      */
     public MapSpec<K, V> atomic() {
         Draft<K, V> draft = new Draft<>(this);

@@ -2,9 +2,9 @@ package io.kvmesh.api;
 
 /** What a member is to the ring, whether it is alive or not. */
 public enum MemberStanding {
-    /** It holds keys. */
+    /** It holds keys, or is a witness. */
     MEMBER,
-    /** It fetches what it is to hold; until then others answer for it. */
+    /** It gets what it is to hold, or what it missed while it was away; until then others answer for it. */
     JOINING,
     /** Others fetch what it holds. */
     LEAVING,

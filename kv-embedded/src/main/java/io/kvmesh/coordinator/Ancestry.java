@@ -87,14 +87,19 @@ final class Ancestry {
         return switch (way) {
             case THROUGH_PROPOSAL -> Fate.IN_PRESENT_VALUE;
             case PAST_PROPOSAL -> Fate.DEAD;
-            case TO_FORGOTTEN -> proposal.isDead() ? Fate.DEAD : Fate.UNKNOWN;
+            case TO_FORGOTTEN -> isDead(proposal) ? Fate.DEAD : Fate.UNKNOWN;
             case TO_PLAIN_WRITE -> {
-                if (proposal.isDead()) {
+                if (isDead(proposal)) {
                     yield Fate.DEAD;
                 }
                 yield proposal.epoch().equals(promises.plan().epoch()) ? fateByVotes(proposal) : Fate.UNKNOWN;
             }
         };
+    }
+
+    /** What only one of two replicas took can be read once that one goes on alone. */
+    private boolean isDead(WriteRound proposal) {
+        return proposal.isDead() && !promises.majority(proposal::isTakenBy);
     }
 
     private Fate fateByVotes(WriteRound proposal) {

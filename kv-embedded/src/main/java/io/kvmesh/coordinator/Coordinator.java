@@ -25,8 +25,17 @@ public final class Coordinator implements Settler {
     private final BulkCalls bulk;
 
     public Coordinator(CoordinatorContext context) {
+        this(context, new BulkCalls(context));
+    }
+
+    private Coordinator(CoordinatorContext context, BulkCalls bulk) {
         this.context = context;
-        this.bulk = new BulkCalls(context);
+        this.bulk = bulk;
+    }
+
+    /** One for atomic maps, which does not go on alone on the assumption that the other member has crashed. */
+    public Coordinator certain() {
+        return new Coordinator(context.certain(), bulk);
     }
 
     public BulkCalls bulk() {
@@ -168,7 +177,7 @@ public final class Coordinator implements Settler {
     @Override
     public void settle(MapDescriptor map, Key key, Cell candidate, Consumer<Boolean> listener) {
         ConditionalOperation<Boolean> operation = new ConditionalOperation<>(
-                context,
+                context.certain(),
                 map,
                 key,
                 ConsistencyLevel.EACH_QUORUM,

@@ -147,11 +147,21 @@ public record CoordinatorContext(
 
     /** The same with a place for hints, and another way of answering writes. */
     public CoordinatorContext with(@Nullable HintedHandoff newHandoff, boolean newSyncsWrites) {
+        return with(view, newHandoff, newSyncsWrites);
+    }
+
+    /** The same for atomic maps: see {@link ClusterView#certain()}. */
+    CoordinatorContext certain() {
+        return with(() -> view.get().certain(), handoff, syncsWrites);
+    }
+
+    private CoordinatorContext with(
+            Supplier<ClusterView> newView, @Nullable HintedHandoff newHandoff, boolean newSyncsWrites) {
         return new CoordinatorContext(
                 self,
                 engine,
                 messenger,
-                view,
+                newView,
                 stamps,
                 clock,
                 scheduler,

@@ -75,7 +75,12 @@ final class FailureLog {
                 return new OverloadedException(message + "; retry after a pause");
             }
         }
-        return new UnavailableException(message + "; retry, or ask for a lower consistency level");
+        return new UnavailableException(message + "; " + advice(view));
+    }
+
+    /** What a caller can do about too few replicas. */
+    static String advice(ClusterView view) {
+        return view.absence().isEmpty() ? "retry, or ask for a lower consistency level" : view.absence();
     }
 
     /** Whether replicas failed, and all of them for the sake of their disks. Trying again is of no use then. */

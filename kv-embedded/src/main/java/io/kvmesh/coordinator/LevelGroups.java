@@ -28,7 +28,9 @@ final class LevelGroups {
         List<NodeId> replicas = ring.replicasOf(partition);
         if (ring.replication().isPerDataCenter()) {
             if (level.isLocal() && here != null) {
-                return List.of(group(level, ring, replicas, here));
+                ReplicaGroup local = group(level, ring, replicas, here);
+                // Where all replicas of a data centre are away, those elsewhere stand for them.
+                return List.of(local.replicas().isEmpty() && ring.isNarrowed() ? group(level, replicas, "") : local);
             }
             if (level == ConsistencyLevel.EACH_QUORUM && !replicas.isEmpty()) {
                 return eachDataCenter(level, ring, replicas);

@@ -236,7 +236,7 @@ final class PromiseRound implements FailureLog.Asker {
 
     /** Waits for another state of the ring, if replicas refused for that reason; else false. */
     boolean waitForRing() {
-        return ringWait.begin(context.clock().monotonicNanos());
+        return ringWait.begin(context.view().get().epoch(), context.clock().monotonicNanos());
     }
 
     /** Whether so many have promised that no lower ballot can be decided any more. */

@@ -135,7 +135,9 @@ final class ReadRound implements FailureLog.Asker {
             if (!finished) {
                 replacement = answers.claimNext();
                 impossible = !answers.isPossible();
-                waits = impossible && ringWait.begin(context.clock().monotonicNanos());
+                waits = impossible
+                        && ringWait.begin(
+                                context.view().get().epoch(), context.clock().monotonicNanos());
                 finished = impossible;
             }
         }
@@ -184,7 +186,7 @@ final class ReadRound implements FailureLog.Asker {
             ringWait.end();
             advance();
         } else {
-            ringWait.begin(nowNanos);
+            ringWait.begin(context.view().get().epoch(), nowNanos);
         }
     }
 

@@ -12,6 +12,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.TreeMap;
 import java.util.function.Predicate;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -55,12 +56,32 @@ final class ReplicaPlan {
         return ofWrite(view, partition, level, StandIns.NONE);
     }
 
-    /** All replicas are asked, also those that do not count for the level. */
+    /** All replicas are asked that are not away, also those that do not count for the level. */
     static ReplicaPlan ofWrite(ClusterView view, int partition, ConsistencyLevel level, StandIns standIns) {
+        ReplicaPlan counting = of(view, view.counting(), view.otherCounting(), partition, level, standIns);
+        if (level != ConsistencyLevel.ALL || !view.counting().isNarrowed()) {
+            return counting;
+        }
+        // ALL promises every copy, also of members that are away.
+        ReplicaPlan all = of(view, view.ring(), view.otherRing(), partition, level, standIns);
+        return new ReplicaPlan(
+                view,
+                level,
+                all.replicas,
+                Stream.concat(all.groups.stream(), counting.groups.stream()).toList(),
+                standIns);
+    }
+
+    private static ReplicaPlan of(
+            ClusterView view,
+            Ring ring,
+            @Nullable Ring other,
+            int partition,
+            ConsistencyLevel level,
+            StandIns standIns) {
         String here = view.dataCenter();
-        List<NodeId> replicas = view.ring().replicasOf(partition);
-        List<ReplicaGroup> groups = LevelGroups.of(level, view.ring(), partition, dataCenterToRead(view));
-        Ring other = view.otherRing();
+        List<NodeId> replicas = ring.replicasOf(partition);
+        List<ReplicaGroup> groups = LevelGroups.of(level, ring, partition, dataCenterToRead(view));
         if (other == null || other.replicasOf(partition).equals(replicas)) {
             return new ReplicaPlan(view, level, replicas, groups, standIns);
         }
@@ -80,7 +101,7 @@ final class ReplicaPlan {
             ReplicaPlan plan = ofWrite(view, partition, level);
             return new ReplicaPlan(view, level, unionOf(plan.groups), plan.groups, StandIns.NONE);
         }
-        List<ReplicaGroup> groups = LevelGroups.of(level, view.ring(), partition, dataCenterToRead(view));
+        List<ReplicaGroup> groups = LevelGroups.of(level, view.counting(), partition, dataCenterToRead(view));
         return new ReplicaPlan(view, level, unionOf(groups), groups, StandIns.NONE);
     }
 
@@ -304,7 +325,7 @@ final class ReplicaPlan {
         return new UnavailableException("cannot " + what + " at " + level + ": needs " + group.required()
                 + " replicas of " + group.replicas().size() + group.where() + ", "
                 + alive.get(index).replicas().size() + " alive" + others + down
-                + ". Nothing was done; retry, or ask for a lower consistency level.");
+                + ". Nothing was done; " + FailureLog.advice(view) + ".");
     }
 
     private static List<ReplicaGroup> onlyAlive(ClusterView view, List<ReplicaGroup> groups) {

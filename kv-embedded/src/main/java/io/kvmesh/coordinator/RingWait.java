@@ -35,9 +35,12 @@ final class RingWait {
         someBehind |= refusal == Refusal.RING_BEHIND;
     }
 
-    /** Begins to wait, if any replica refused for that reason; else false. */
-    synchronized boolean begin(long nowNanos) {
-        waiting = refused;
+    /**
+     * Begins to wait, if any replica refused for that reason, or if the ring has changed: the replica that failed may
+     * not count any more. Else false.
+     */
+    synchronized boolean begin(RingEpoch newest, long nowNanos) {
+        waiting = refused || !newest.equals(asked);
         claimed = false;
         againAtNanos = nowNanos + BEHIND_PAUSE_NANOS;
         return waiting;

@@ -70,12 +70,17 @@ final class SharedWrites {
         this.look = scheduler.job(Lane.CONTROL, "releasing writes that wait", lookNanos, this::releaseOverdue);
     }
 
-    /** Whether a write is to be sent now. If not, it ends with a write that stands for it. */
-    boolean enter(Place place, WriteOperation write) {
+    /**
+     * Whether a write is to be sent now. If not, it ends with a write that stands for it.
+     *
+     * @param asksOthers false where one replica counts. Such a write waits only for one that began while more did: that
+     *     one could not find out what became of it behind a newer write
+     */
+    boolean enter(Place place, WriteOperation write, boolean asksOthers) {
         Runnable next;
         synchronized (this) {
-            Queue queue = queues.putIfAbsent(place, new Queue(write));
-            if (queue == null) {
+            Queue queue = asksOthers ? queues.putIfAbsent(place, new Queue(write)) : queues.get(place);
+            if (queue == null || (!asksOthers && !queue.underWay.asksOthers)) {
                 return true;
             }
             if (queue.waiting.isEmpty()) {

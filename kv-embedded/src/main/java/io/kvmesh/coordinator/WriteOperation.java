@@ -14,6 +14,7 @@ import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.Version;
 import io.kvmesh.replica.Vote;
 import java.util.List;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -46,9 +47,13 @@ public final class WriteOperation extends Operation<Void> implements WriteRound.
     private final Quorum quorum;
     private @Nullable WriteRound round;
     private int stamps;
+    /** Earlier rounds that one of two replicas took. They are dead only while both count. */
+    private List<WriteRound> halfTaken = List.of();
 
     /** Whether it ends with a later write: {@link SharedWrites#handOver}. */
     private volatile boolean handedOver;
+    /** Whether it was sent to several replicas. */
+    volatile boolean asksOthers;
 
     /** Null if it shares no round with others. */
     private volatile SharedWrites.@Nullable Place place;
@@ -77,10 +82,11 @@ public final class WriteOperation extends Operation<Void> implements WriteRound.
 
     void start() {
         ReplicaPlan plan = plan();
-        if (plan.targets().size() > 1 && plan.decides() && quorum != Quorum.SLOPPY) {
+        boolean asks = plan.targets().size() > 1;
+        if ((asks || context.view().get().counting().isNarrowed()) && plan.decides() && quorum != Quorum.SLOPPY) {
             SharedWrites.Place shared = new SharedWrites.Place(map.id(), key, level);
             place = shared;
-            if (!context.sharedWrites().enter(shared, this)) {
+            if (!context.sharedWrites().enter(shared, this, asks)) {
                 return;
             }
         }
@@ -136,6 +142,7 @@ public final class WriteOperation extends Operation<Void> implements WriteRound.
             return;
         }
         givenBeforeMicros = context.stamps().latestGivenMicros();
+        asksOthers = plan.targets().size() > 1;
         startRound(plan, above, false);
     }
 
@@ -171,6 +178,11 @@ public final class WriteOperation extends Operation<Void> implements WriteRound.
             } else if (!plan.decides()) {
                 stampAgain(failed);
             } else if (failed.isDead() && plan.isPossible() && claimStamp()) {
+                if (plan.allReplicas().size() == 2 && failed.acknowledged() > 0) {
+                    synchronized (this) {
+                        halfTaken = withHalfTaken(failed);
+                    }
+                }
                 startRound(plan, failed.against(), failed.hasMetAllBefore());
             } else {
                 change(failed);
@@ -192,13 +204,17 @@ public final class WriteOperation extends Operation<Void> implements WriteRound.
     private void change(WriteRound failed) {
         ConditionalOperation<Void> again = new ConditionalOperation<>(
                 context, map, key, level, present -> step(), ConditionalOperation.Where.ANYWHERE, deadlineNanos);
-        again.goOnFor(failed, this::handOver);
+        withHalfTaken(failed).forEach(proposal -> again.goOnFor(proposal, this::handOver));
         again.listen(() -> {
             if (!handedOver) {
                 endAs(again);
             }
         });
         again.start();
+    }
+
+    private synchronized List<WriteRound> withHalfTaken(WriteRound last) {
+        return Stream.concat(halfTaken.stream(), Stream.of(last)).toList();
     }
 
     private boolean handOver(Version above) {

@@ -496,7 +496,8 @@ final class WriteRound implements FailureLog.Asker, Replica.VoteCallback, Missed
             }
             reported = true;
             waits = verdict == Verdict.IMPOSSIBLE
-                    && ringWait.begin(context.clock().monotonicNanos());
+                    && ringWait.begin(
+                            context.view().get().epoch(), context.clock().monotonicNanos());
             if (verdict == Verdict.REACHED && plan.decides() && !overtaken) {
                 decided = true;
                 lackIt = List.copyOf(forbiddenBy);
@@ -603,7 +604,7 @@ final class WriteRound implements FailureLog.Asker, Replica.VoteCallback, Missed
             ringWait.end();
             endIfComplete();
         } else {
-            ringWait.begin(nowNanos);
+            ringWait.begin(context.view().get().epoch(), nowNanos);
         }
     }
 

@@ -149,10 +149,15 @@ final class HintDispatcher implements HintReplay.Replays {
 
     @Override
     public void send(HintReplay replay, Hint hint, List<NodeId> recipients, RingEpoch epoch) {
-        Consumer<Outcome> listener = outcome -> {
+        throttle.sent(hint.bytes());
+        deliver(hint, recipients, epoch, outcome -> {
             replay.onOutcome(hint, outcome);
             looks.runSoon();
-        };
+        });
+    }
+
+    /** Sends a hint, and tells once what became of it. Safe for any thread. */
+    void deliver(Hint hint, List<NodeId> recipients, RingEpoch epoch, Consumer<Outcome> listener) {
         MapDescriptor map = engine.map(hint.map());
         if (map == null) {
             LOG.debug("A hint for {} is of map {}, which is not known here any more", hint.target(), hint.map());
@@ -165,7 +170,7 @@ final class HintDispatcher implements HintReplay.Replays {
             listener.accept(Outcome.REFUSED);
             return;
         }
-        throttle.sent(hint.bytes());
+
         long deadlineNanos = clock.monotonicNanos() + Math.min(ANSWER_NANOS, leftNanos);
         try {
             new Delivery(hint, map, epoch, recipients, deadlineNanos, listener).start();

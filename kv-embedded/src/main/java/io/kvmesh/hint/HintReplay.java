@@ -32,6 +32,8 @@ final class HintReplay {
     static final long PAUSE_NANOS_MAX = TimeUnit.SECONDS.toNanos(60);
     /** Before hints that were left behind by a pass that came to its end are looked at again. */
     static final long LEFT_BEHIND_PAUSE_NANOS = TimeUnit.SECONDS.toNanos(10);
+    /** Instead of the pause that grows, for a target that waits for its hints before it counts again. */
+    private static final long RETURN_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
     /** So many delivered hints are removed in one transaction. */
     private static final int REMOVED_AT_ONCE = 64;
     /** After so many hints that cannot be sent the lane is left to others for a moment. */
@@ -151,6 +153,7 @@ final class HintReplay {
             }
         }
         if (inFlight == 0) {
+            pauseNanos = view.attendance().misses(target) ? RETURN_PAUSE_NANOS : pauseNanos;
             end(pass);
         }
         return Job.WHEN_ASKED;

@@ -73,9 +73,10 @@ public final class HintedHandoff {
     private volatile @Nullable Behind behind;
     private volatile @Nullable HintBook book;
     private volatile @Nullable String problem;
+    private volatile @Nullable HintDispatcher dispatcher;
 
     // Only on the hint lane:
-    private @Nullable HintDispatcher dispatcher;
+
     private boolean closing;
 
     /**
@@ -264,6 +265,44 @@ public final class HintedHandoff {
             counters.expired.incrementAndGet();
             listener.onNotKept("the write is older than hints are kept");
         }
+    }
+
+    /**
+     * Sends a cell to a replica that is alive and does not count, as its hint would be sent. False for other replicas.
+     *
+     * @param otherwise run if the replica does not take it
+     */
+    boolean passOn(NodeId target, MapDescriptor map, Key key, Cell cell, Runnable otherwise) {
+        ClusterView current = view.get();
+        HintDispatcher running = dispatcher;
+        if (running == null
+                || !current.attendance().misses(target)
+                || !current.isAlive(target)
+                || current.counts(target, key.partition())) {
+            return false;
+        }
+        running.deliver(
+                Hint.of(target, map.id(), key, cell, createdMicros(cell), true),
+                List.of(target),
+                current.epoch(),
+                outcome -> {
+                    if (outcome != HintReplay.Outcome.DELIVERED) {
+                        otherwise.run();
+                    }
+                });
+        return true;
+    }
+
+    /** Replays now what is due, and tells how many hints for a member are left. */
+    public long hurry(NodeId target) {
+        HintDispatcher running = dispatcher;
+        HintBook current = book;
+        HintStore.Kept kept = current == null ? null : current.kept().get(target);
+        if (running == null || kept == null) {
+            return 0;
+        }
+        running.start();
+        return kept.count();
     }
 
     /** What is kept, and what became of the rest. */

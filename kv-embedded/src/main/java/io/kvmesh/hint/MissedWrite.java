@@ -36,6 +36,7 @@ import org.slf4j.LoggerFactory;
  *   <li>Where others may stand in for replicas, and the replicas alone are too few, hints are made without waiting.
  *       Those that may stand in are asked in turn, and look at the stamp. The write is told of each replica whether
  *       somebody stands in for it. What nobody takes this member keeps once the write is stored anywhere.
+ *   <li>A replica that is back and does not count yet gets the write at once, or its hints would never end.
  * </ol>
  */
 public final class MissedWrite {
@@ -215,6 +216,13 @@ public final class MissedWrite {
         }
 
         void begin() {
+            boolean mayPass = cell.version().isPlain() || write.voteForHints().kind() == Vote.Kind.DECIDED;
+            if (!standIns.isEmpty() || !mayPass || !through.passOn(replica, map, key, cell, this::findHolder)) {
+                findHolder();
+            }
+        }
+
+        private void findHolder() {
             if (!through.isDue(replica)) {
                 tellNone(replica, null, "it has been away for longer than hints are kept");
             } else if (standIns.isEmpty()) {

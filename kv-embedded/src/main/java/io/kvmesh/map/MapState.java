@@ -49,6 +49,7 @@ public final class MapState<K, V> {
     private final ValueCodec<V> valueCodec;
     private final Partitioner partitioner;
     private final Coordinator coordinator;
+    private final Coordinator certain;
     private final HybridClock clock;
     private final int keyBytesMax;
     private final int valueBytesMax;
@@ -81,6 +82,7 @@ public final class MapState<K, V> {
         this.valueCodec = valueCodec;
         this.partitioner = partitioner;
         this.coordinator = coordinator;
+        this.certain = coordinator.certain();
         this.clock = clock;
         this.keyBytesMax = keyBytesMax;
         this.valueBytesMax = valueBytesMax;
@@ -144,14 +146,15 @@ public final class MapState<K, V> {
             long leftMicros = cell.expiryMicros() - clock.nowMicros();
             if (leftMicros < idleMicros - idleMicros / IDLE_PARTS) {
                 // Nobody waits for it. If it fails, the next read tries it again.
-                coordinator.changeAsync(
-                        descriptor,
-                        key,
-                        ConsistencyLevel.EACH_QUORUM,
-                        present -> present != null && present.version().equals(cell.version())
-                                ? Step.write(present.value(), null, idleMicros)
-                                : Step.keep(null),
-                        coordinator.deadlineFromNow());
+                coordinator()
+                        .changeAsync(
+                                descriptor,
+                                key,
+                                ConsistencyLevel.EACH_QUORUM,
+                                present -> present != null && present.version().equals(cell.version())
+                                        ? Step.write(present.value(), null, idleMicros)
+                                        : Step.keep(null),
+                                coordinator.deadlineFromNow());
             }
         }
         return cell;
@@ -257,6 +260,10 @@ public final class MapState<K, V> {
         return coordinator.isAlone() || levels.areExact();
     }
 
+    private Coordinator coordinator() {
+        return agreement.atomic() ? certain : coordinator;
+    }
+
     BulkCalls bulk() {
         return coordinator.bulk();
     }
@@ -275,13 +282,13 @@ public final class MapState<K, V> {
     ReadOperation read(Key key, ConsistencyLevel level, long deadlineNanos) {
         requireOpen();
         requireForReads(level);
-        return coordinator.readBlocking(descriptor, key, level, deadlineNanos);
+        return coordinator().readBlocking(descriptor, key, level, deadlineNanos);
     }
 
     ReadOperation readAsync(Key key, ConsistencyLevel level, long deadlineNanos) {
         requireOpen();
         requireForReads(level);
-        return coordinator.readAsync(descriptor, key, level, deadlineNanos);
+        return coordinator().readAsync(descriptor, key, level, deadlineNanos);
     }
 
     /**
@@ -298,7 +305,7 @@ public final class MapState<K, V> {
         Changing outer = changing.get();
         changing.set(new Changing(key, outer));
         try {
-            return coordinator
+            return coordinator()
                     .change(descriptor, key, changes, function, deadlineNanos)
                     .await();
         } finally {
@@ -316,7 +323,7 @@ public final class MapState<K, V> {
         long deadlineNanos = deadlineFromNow();
         requireForReads(level);
         requireNotChanging(key);
-        return coordinator.changeAsync(descriptor, key, changes, function, deadlineNanos);
+        return coordinator().changeAsync(descriptor, key, changes, function, deadlineNanos);
     }
 
     /** See {@link Coordinator#readAll}. */
@@ -324,13 +331,13 @@ public final class MapState<K, V> {
     Cell[] readAll(List<Key> keys, ConsistencyLevel level) {
         requireOpen();
         requireForReads(level);
-        return coordinator.readAll(descriptor, keys, level);
+        return coordinator().readAll(descriptor, keys, level);
     }
 
     MapScan scan(ConsistencyLevel level) {
         requireOpen();
         requireForReads(level);
-        return coordinator.scan(descriptor, level);
+        return coordinator().scan(descriptor, level);
     }
 
     /** Into how many parts the keys are spread by their hash. */
@@ -341,14 +348,14 @@ public final class MapState<K, V> {
     /** See {@link Coordinator#clear}. */
     void clearPartitions(ConsistencyLevel level) {
         requireOpen();
-        coordinator.clear(descriptor, level);
+        coordinator().clear(descriptor, level);
     }
 
     /** See {@link Coordinator#scanRange}. */
     RangeScan scanRange(ConsistencyLevel level, KeySpan range, KeyOrder order, long wanted) {
         requireOpen();
         requireForReads(level);
-        return coordinator.scanRange(descriptor, level, range, order, wanted);
+        return coordinator().scanRange(descriptor, level, range, order, wanted);
     }
 
     /** A function that changes its own key would run again for its own sake, for ever. */
@@ -370,8 +377,15 @@ public final class MapState<K, V> {
         if (agreement.atomic() && (!levels.write().isMajority() || levels.writeQuorum() == Quorum.SLOPPY)) {
             throw notAtomic(levels.toString(), "a strict majority");
         }
-        return coordinator.write(
-                descriptor, key, value, timeToLiveMicros(levels), levels.write(), levels.writeQuorum(), deadlineNanos);
+        return coordinator()
+                .write(
+                        descriptor,
+                        key,
+                        value,
+                        timeToLiveMicros(levels),
+                        levels.write(),
+                        levels.writeQuorum(),
+                        deadlineNanos);
     }
 
     private void requireForReads(ConsistencyLevel level) {

@@ -3,6 +3,7 @@ package io.kvmesh.membership;
 import io.kvmesh.api.MemberState;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
+import io.kvmesh.ring.Attendance;
 import io.kvmesh.ring.Partitioner;
 import io.kvmesh.ring.Ring;
 import io.kvmesh.ring.RingChange;
@@ -27,6 +28,9 @@ public final class ClusterView {
     private final boolean merging;
     private final @Nullable String dataCenter;
     private final SortedMap<NodeId, Member> members;
+    private final Solitude solitude;
+    private final String absence;
+    private final Ring counting;
 
     /** The view of a ring that does not change. */
     public ClusterView(NodeId self, Ring ring, SortedMap<NodeId, Member> members) {
@@ -66,6 +70,60 @@ public final class ClusterView {
         this.merging = merging;
         this.dataCenter = dataCenter;
         this.members = Collections.unmodifiableSortedMap(new TreeMap<>(members));
+        this.solitude = Solitude.NONE;
+        this.absence = "";
+        this.counting = rings.counting();
+    }
+
+    private ClusterView(ClusterView view, Solitude solitude, String absence) {
+        this.self = view.self;
+        this.rings = view.rings;
+        this.merging = view.merging;
+        this.dataCenter = view.dataCenter;
+        this.members = view.members;
+        this.solitude = solitude;
+        this.absence = absence;
+        this.counting = solitude.isAlone() ? rings.ring().withOnly(self, rings.counting()) : rings.counting();
+    }
+
+    ClusterView with(Solitude newSolitude, String newAbsence) {
+        return new ClusterView(this, newSolitude, newAbsence);
+    }
+
+    /** The view of atomic maps: in it this member is not alone on a mere assumption. */
+    public ClusterView certain() {
+        return solitude.kind() == Solitude.Kind.ASSUMED ? with(solitude.over(), absence) : this;
+    }
+
+    public Solitude solitude() {
+        return solitude;
+    }
+
+    /** Who does not count or is waited for, and what can be done, in sentences; empty if there is nothing to say. */
+    public String absence() {
+        return absence;
+    }
+
+    public Attendance attendance() {
+        RingState state = rings.state();
+        return state == null ? Attendance.UNSTATED : state.attendance();
+    }
+
+    /** The {@link #ring()} with only the replicas that count for quorums. */
+    public Ring counting() {
+        return counting;
+    }
+
+    /** The replicas of which a quorum is needed as well, while members join, leave, go away or come back. */
+    public @Nullable Ring otherCounting() {
+        return solitude.isAlone() ? null : rings.otherCounting();
+    }
+
+    /** Whether calls ask a member for a partition. */
+    public boolean counts(NodeId node, int partition) {
+        Ring other = otherCounting();
+        return counting.replicasOf(partition).contains(node)
+                || (other != null && other.replicasOf(partition).contains(node));
     }
 
     /** The view of a member that knows no other. */

@@ -119,6 +119,12 @@ final class ControlLoop {
         publishChanges();
     }
 
+    void callTheRoll(Consumer<RollCall> news) {
+        news.accept(ring.rollCall());
+        ring.onNews();
+        publishChanges();
+    }
+
     void leaveRing() {
         roster.table().tell(EndpointStatus.LEAVING);
         ring.onNews();
@@ -195,6 +201,7 @@ final class ControlLoop {
         }
         catchUp();
         lookForFailures();
+        ring.tick();
         tellTrouble();
         publishChanges();
         return tickNanos;

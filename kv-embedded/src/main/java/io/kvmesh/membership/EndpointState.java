@@ -26,6 +26,7 @@ final class EndpointState {
     static final int PLACE = 4;
     static final int RING = 5;
     static final int TROUBLE = 6;
+    static final int ATTENDANCE = 7;
 
     static final int TOKEN_BYTES = 16;
     static final int TOKENS_MAX = 4_096;
@@ -43,6 +44,7 @@ final class EndpointState {
     private final EndpointStatus status;
     private final @Nullable Place place;
     private final RingNote ring;
+    private final AttendanceNote attendance;
 
     private EndpointState(PeerId peer, long heartbeat, SortedMap<Integer, Field> fields) {
         this.peer = peer;
@@ -55,6 +57,9 @@ final class EndpointState {
         this.place = placeField == null ? null : Place.decode(placeField.bytes());
         Field ringField = fields.get(RING);
         this.ring = ringField == null ? RingNote.NONE : RingNote.decode(ringField.bytes());
+        Field attendanceField = fields.get(ATTENDANCE);
+        this.attendance =
+                attendanceField == null ? AttendanceNote.NONE : AttendanceNote.decode(attendanceField.bytes());
     }
 
     private EndpointState(EndpointState known, long heartbeat) {
@@ -66,6 +71,7 @@ final class EndpointState {
         this.status = known.status;
         this.place = known.place;
         this.ring = known.ring;
+        this.attendance = known.attendance;
     }
 
     /** The state of a member at its start. */
@@ -141,6 +147,10 @@ final class EndpointState {
     String trouble() {
         Field field = fields.get(TROUBLE);
         return field == null ? "" : new String(field.bytes(), StandardCharsets.UTF_8);
+    }
+
+    AttendanceNote attendance() {
+        return attendance;
     }
 
     /** What the member knows of the ring. */

@@ -1,5 +1,6 @@
 package io.kvmesh.membership;
 
+import io.kvmesh.api.StoreException;
 import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.metadata.NodeStore;
@@ -14,6 +15,7 @@ import io.kvmesh.runtime.Invariants;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.RandomSource;
 import io.kvmesh.runtime.Scheduler;
+import io.kvmesh.runtime.Signal;
 import io.kvmesh.transport.Messenger;
 import io.kvmesh.transport.PeerAddress;
 import io.kvmesh.transport.PeerId;
@@ -153,6 +155,34 @@ public final class Membership implements PeerSessions.Listener {
         onLane(() -> whenStarted(ControlLoop::handedOver));
     }
 
+    /** What the listener says of being ready, or of what is owed, has changed. Any thread. */
+    public void onAttendanceNews() {
+        onLane(() -> whenStarted(running -> running.callTheRoll(RollCall::look)));
+    }
+
+    /** Settles that the others go on without this member, if they need that. The signal fires when it may stop. */
+    public Signal stepBack() {
+        Signal mayStop = new Signal();
+        onLane(() -> whenStarted(running -> running.callTheRoll(rollCall -> rollCall.stop(mayStop))));
+        return mayStop;
+    }
+
+    /**
+     * Goes on without the other members. Any thread.
+     *
+     * @param then told on the control lane why not, or null when the view says so
+     */
+    public void goOnAlone(Consumer<@Nullable StoreException> then) {
+        onLane(() -> whenStarted(running -> {
+            try {
+                running.callTheRoll(RollCall::goOnAlone);
+                then.accept(null);
+            } catch (StoreException e) {
+                then.accept(e);
+            }
+        }));
+    }
+
     /** Gives up this member's seat, once others have fetched what it holds. Any thread. */
     public void leaveRing() {
         onLane(() -> whenStarted(ControlLoop::leaveRing));
@@ -282,6 +312,9 @@ public final class Membership implements PeerSessions.Listener {
         void react(ControlLoop running, PeerId from, T message);
     }
 
+    /** The members that this one has still to brief under one state of the ring: see {@link RollCall}. */
+    public record Owed(RingEpoch epoch, Solitude solitude, List<NodeId> members) {}
+
     /** Learns what the node must know. Called on the control lane; must not block. */
     public interface Listener {
         /**
@@ -307,6 +340,21 @@ public final class Membership implements PeerSessions.Listener {
         /** What keeps this member from doing its part, for the others to know; empty if nothing does. Asked often. */
         default String trouble() {
             return "";
+        }
+
+        /** Whether this member is open, and has all that it ever acknowledged. Asked often. */
+        default boolean isReady() {
+            return false;
+        }
+
+        /** Null if that is not known. Asked often. */
+        default @Nullable Owed owed() {
+            return null;
+        }
+
+        /** Whether a member answers none of this member's requests, although others may hear it. */
+        default boolean isSilent(NodeId node) {
+            return false;
         }
 
         /** Another view was published. */

@@ -1,5 +1,8 @@
 package io.kvmesh.membership;
 
+import java.time.Duration;
+import java.util.Optional;
+
 /**
  * What can be set about gossip and failure detection. Immutable.
  *
@@ -10,6 +13,7 @@ package io.kvmesh.membership;
  * @param removeAfterNanos how long a member may be dead before it is taken out of the ring; 0 for ever
  * @param forgetAfterNanos how long a member that is dead and has no seat in the ring is remembered
  * @param membersMax members that are known at a time, this one included
+ * @param goOnAloneAfter after which silence one of a pair goes on alone, zero for never; empty for what the ring says
  */
 public record MembershipConfig(
         long gossipIntervalNanos,
@@ -17,7 +21,8 @@ public record MembershipConfig(
         long deadAfterNanos,
         long removeAfterNanos,
         long forgetAfterNanos,
-        int membersMax) {
+        int membersMax,
+        Optional<Duration> goOnAloneAfter) {
     /** Members that one ring may have; more are refused. */
     public static final int MEMBERS_MAX = 10_000;
     /**
@@ -60,24 +65,54 @@ public record MembershipConfig(
                 DEAD_AFTER_INTERVALS * gossipIntervalNanos,
                 0,
                 FORGET_AFTER_NANOS,
-                MEMBERS_MAX);
+                MEMBERS_MAX,
+                Optional.empty());
     }
 
     /** This configuration with another time after which a dead member is taken out of the ring; 0 for never. */
     public MembershipConfig removingAfter(long nanos) {
         return new MembershipConfig(
-                gossipIntervalNanos, suspicionThreshold, deadAfterNanos, nanos, forgetAfterNanos, membersMax);
+                gossipIntervalNanos,
+                suspicionThreshold,
+                deadAfterNanos,
+                nanos,
+                forgetAfterNanos,
+                membersMax,
+                goOnAloneAfter);
     }
 
     /** This configuration with another time after which a departed member is forgotten. */
     MembershipConfig forgettingAfter(long nanos) {
         return new MembershipConfig(
-                gossipIntervalNanos, suspicionThreshold, deadAfterNanos, removeAfterNanos, nanos, membersMax);
+                gossipIntervalNanos,
+                suspicionThreshold,
+                deadAfterNanos,
+                removeAfterNanos,
+                nanos,
+                membersMax,
+                goOnAloneAfter);
     }
 
     /** This configuration with another bound on the members that are known at a time. */
     MembershipConfig knowingAtMost(int members) {
         return new MembershipConfig(
-                gossipIntervalNanos, suspicionThreshold, deadAfterNanos, removeAfterNanos, forgetAfterNanos, members);
+                gossipIntervalNanos,
+                suspicionThreshold,
+                deadAfterNanos,
+                removeAfterNanos,
+                forgetAfterNanos,
+                members,
+                goOnAloneAfter);
+    }
+
+    public MembershipConfig goingOnAloneAfter(Optional<Duration> silence) {
+        return new MembershipConfig(
+                gossipIntervalNanos,
+                suspicionThreshold,
+                deadAfterNanos,
+                removeAfterNanos,
+                forgetAfterNanos,
+                membersMax,
+                silence);
     }
 }

@@ -75,7 +75,7 @@ public record Place(
         int vnodes = reader.readUnsignedShort();
         boolean replacing = reader.readUnsignedByte() == 1;
         NodeId replaced = new NodeId(reader.readLong());
-        if (!(weight > 0) || Double.isInfinite(weight) || vnodes < 1 || vnodes > EndpointState.TOKENS_MAX) {
+        if (!(weight >= 0) || Double.isInfinite(weight) || vnodes < 1 || vnodes > EndpointState.TOKENS_MAX) {
             throw new MalformedBytesException("a place of weight " + weight + " with " + vnodes + " tokens");
         }
         return new Place(dataCenter, rack, weight, vnodes, replacing ? replaced : null);

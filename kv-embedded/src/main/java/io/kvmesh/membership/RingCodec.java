@@ -5,6 +5,7 @@ import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
+import io.kvmesh.ring.Attendance;
 import io.kvmesh.ring.Replication;
 import io.kvmesh.ring.RingMember;
 import io.kvmesh.ring.RingState;
@@ -16,6 +17,7 @@ import io.kvmesh.transport.PeerId;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.zip.CRC32C;
 
@@ -24,12 +26,18 @@ import java.util.zip.CRC32C;
  * any thread. Decoding throws {@link MalformedBytesException} and nothing else.
  */
 final class RingCodec {
-    static final int FORMAT_VERSION = 1;
+    static final int FORMAT_VERSION = 2;
+    /** Its states have no attendance. */
+    private static final int FORMAT_VERSION_MIN = 1;
     /** A longer payload is refused: 1,000 members with 256 tokens each fit. */
     static final int PAYLOAD_BYTES_MAX = 8 * 1024 * 1024;
 
     private static final int HEADER_BYTES = 1 + Integer.BYTES;
     private static final int SEAT_BYTES_MIN = 8 + 1 + 8 + 4 + 4 + 4;
+
+    private static final int EVEN = 1;
+    private static final int GOES_ON_ALONE = 2;
+    private static final int CHANGING = 4;
 
     private RingCodec() {}
 
@@ -108,7 +116,7 @@ final class RingCodec {
                     "a state of the ring of " + payload.remaining() + " bytes exceeds " + PAYLOAD_BYTES_MAX);
         }
         int formatVersion = payload.readUnsignedByte();
-        if (formatVersion != FORMAT_VERSION) {
+        if (formatVersion < FORMAT_VERSION_MIN || formatVersion > FORMAT_VERSION) {
             throw new MalformedBytesException(
                     "ring format " + formatVersion + " is not known, this member speaks " + FORMAT_VERSION);
         }
@@ -147,7 +155,45 @@ final class RingCodec {
         }
         if (state.phase() == Phase.DISSOLVED) {
             writer.putLong(state.successorLineage());
+            return;
         }
+        Attendance attendance = state.attendance();
+        SortedMap<NodeId, Long> next = attendance.next();
+        writer.putByte((attendance.even() ? EVEN : 0)
+                | (attendance.goesOnAlone() ? GOES_ON_ALONE : 0)
+                | (next == null ? 0 : CHANGING));
+        putAway(writer, attendance.away());
+        if (next != null) {
+            putAway(writer, next);
+        }
+        writer.putLong(attendance.sinceMicros());
+    }
+
+    private static void putAway(ByteWriter writer, SortedMap<NodeId, Long> away) {
+        writer.putInt(away.size());
+        away.forEach((node, number) -> writer.putLong(node.value()).putLong(number));
+    }
+
+    private static SortedMap<NodeId, Long> readAway(ByteReader reader) {
+        SortedMap<NodeId, Long> away = new TreeMap<>();
+        for (int left = reader.readCount(2 * Long.BYTES); left > 0; left--) {
+            away.put(new NodeId(reader.readLong()), reader.readLong());
+        }
+        return away;
+    }
+
+    /** A state is the last part of its payload, so one of format 1 ends here. */
+    private static Attendance readAttendance(ByteReader reader) {
+        if (reader.remaining() == 0) {
+            return Attendance.UNSTATED;
+        }
+        int flags = reader.readUnsignedByte();
+        return new Attendance(
+                readAway(reader),
+                (flags & CHANGING) == 0 ? null : readAway(reader),
+                reader.readLong(),
+                (flags & EVEN) != 0,
+                (flags & GOES_ON_ALONE) != 0);
     }
 
     private static RingState readState(ByteReader reader) {
@@ -167,7 +213,8 @@ final class RingCodec {
         if (phase == Phase.DISSOLVED) {
             return RingState.dissolved(epoch, foundedMicros, replication, reader.readLong());
         }
-        return new RingState(epoch, foundedMicros, phase, changeNumber, replication, seats);
+        return new RingState(epoch, foundedMicros, phase, changeNumber, replication, seats)
+                .with(readAttendance(reader));
     }
 
     private static Replication readReplication(ByteReader reader) {

@@ -28,6 +28,7 @@ final class RingControl {
     private final RingSteward steward;
     private final RingFounder founder;
     private final RingMerger merger;
+    private final RollCall rollCall;
     private RingEpoch asked = RingEpoch.NONE;
     /** What others were found to act by in this round; each refused request says it again. */
     private final Set<Difference> differences = new HashSet<>();
@@ -43,7 +44,8 @@ final class RingControl {
         voter = new RingVoter(seams, records, saved);
         proposer = new RingProposer(seams.self(), this::send, this::onDecided);
         merger = new RingMerger(seams, roster, keeper);
-        steward = new RingSteward(seams, roster, seeds, keeper, proposer, merger);
+        rollCall = new RollCall(seams, roster, records);
+        steward = new RingSteward(seams, roster, seeds, keeper, proposer, merger, rollCall);
         founder = new RingFounder(seams, roster, keeper, seeds);
     }
 
@@ -53,6 +55,10 @@ final class RingControl {
 
     RingSteward steward() {
         return steward;
+    }
+
+    RollCall rollCall() {
+        return rollCall;
     }
 
     void round() {
@@ -73,7 +79,27 @@ final class RingControl {
             proposer.abandon();
         }
         founder.look();
+        callTheRoll();
+    }
+
+    /** Time has passed, in which members may have gone missing. */
+    void tick() {
+        RingState state = keeper.state();
+        if (state != null && (state.isPair() || !state.attendance().isFull())) {
+            callTheRoll();
+        } else {
+            rollCall.look();
+        }
+    }
+
+    private void callTheRoll() {
+        RingEpoch before = roster.rings().epoch();
+        rollCall.look();
         steward.look();
+        if (!before.equals(roster.rings().epoch())) {
+            // This member has decided by itself.
+            rollCall.look();
+        }
     }
 
     void onMessage(PeerId from, RingMessage message) {

@@ -55,6 +55,7 @@ final class RingKeeper {
     void resume(SavedRing saved) {
         saved.dissolved().forEach(state -> dissolved.put(state.epoch().lineage(), state));
         roster.merging(saved.merging());
+        roster.solitude(saved.solitude());
         RingState state = saved.state();
         if (state != null) {
             use(roster.rings().then(state));
@@ -283,7 +284,12 @@ final class RingKeeper {
     }
 
     private void logChange(@Nullable RingState known, RingState next) {
-        if (next.phase() == Phase.STEADY) {
+        if (known != null && !known.attendance().away().equals(next.attendance().away())) {
+            LOG.info(
+                    "By state {} these members are away, and count for no quorum: {}",
+                    next.epoch(),
+                    next.attendance().away().keySet());
+        } else if (next.phase() == Phase.STEADY && next.attendance().next() == null) {
             LOG.info("The ring has {} members, by state {}", next.seats().size(), next.epoch());
         } else {
             LOG.debug("The ring goes from {} to {}", known, next);

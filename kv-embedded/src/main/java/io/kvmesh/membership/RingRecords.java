@@ -25,6 +25,11 @@ final class RingRecords {
     static final String DISSOLVED = "ring-dissolved";
     static final String MERGING = "ring-merging";
     static final String DEPARTED = "ring-departed";
+    static final String ALONE = "ring-alone";
+
+    /** By their stored codes. */
+    private static final List<Solitude.Kind> KINDS =
+            List.of(Solitude.Kind.NONE, Solitude.Kind.ASSUMED, Solitude.Kind.DECIDED, Solitude.Kind.OVER);
 
     private static final int DEPARTURE_BYTES = 3 * Long.BYTES;
 
@@ -39,7 +44,7 @@ final class RingRecords {
     SavedRing load() {
         byte[] merging = read(MERGING);
         boolean isMerging = merging != null && merging.length == 1 && merging[0] == 1;
-        return new SavedRing(ring(), vote(), dissolved(), isMerging, departures());
+        return new SavedRing(ring(), vote(), dissolved(), isMerging, departures(), solitude());
     }
 
     private @Nullable RingState ring() {
@@ -147,6 +152,30 @@ final class RingRecords {
     /** @throws NodeStoreException if it cannot be saved */
     void saveMerging(boolean merging) {
         write(MERGING, new byte[] {(byte) (merging ? 1 : 0)});
+    }
+
+    private Solitude solitude() {
+        byte[] bytes = read(ALONE);
+        if (bytes == null) {
+            return Solitude.NONE;
+        }
+        try {
+            ByteReader body = RingCodec.openBody(new ByteReader(bytes));
+            int kind = body.readUnsignedByte();
+            if (kind >= KINDS.size()) {
+                throw new MalformedBytesException("kind " + kind + " is not known");
+            }
+            return new Solitude(KINDS.get(kind), RingCodec.readEpoch(body), body.readLong());
+        } catch (MalformedBytesException e) {
+            throw new NodeStoreException("the record " + ALONE + " in the node store is damaged: " + e.getMessage(), e);
+        }
+    }
+
+    /** @throws NodeStoreException if it cannot be saved */
+    void save(Solitude solitude) {
+        ByteWriter writer = RingCodec.newPayload(32).putByte(KINDS.indexOf(solitude.kind()));
+        RingCodec.putEpoch(writer, solitude.epoch());
+        write(ALONE, RingCodec.finish(writer.putLong(solitude.sinceMicros())));
     }
 
     private byte @Nullable [] read(String name) {

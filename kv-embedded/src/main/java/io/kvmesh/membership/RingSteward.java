@@ -13,8 +13,10 @@ import io.kvmesh.ring.TokenAllocator;
 import io.kvmesh.transport.PeerId;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.SortedSet;
 import java.util.TreeSet;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -36,6 +38,7 @@ final class RingSteward {
     private final RingProposer proposer;
     private final RingMerger merger;
     private final RingTurn turn;
+    private final RollCall rollCall;
     /** Members that this one was told to take out of the ring. */
     private final SortedSet<NodeId> condemned = new TreeSet<>();
     /** Those who were to join when this member last tried that in this round. */
@@ -47,7 +50,9 @@ final class RingSteward {
             Seeds seeds,
             RingKeeper keeper,
             RingProposer proposer,
-            RingMerger merger) {
+            RingMerger merger,
+            RollCall rollCall) {
+        this.rollCall = rollCall;
         this.seams = seams;
         this.roster = roster;
         this.seeds = seeds;
@@ -75,16 +80,37 @@ final class RingSteward {
     /** Looks whether there is something to propose. */
     void look() {
         RingState state = keeper.state();
-        if (state == null || proposer.isBusy() || !state.voters().contains(self())) {
+        if (state == null || proposer.isBusy()) {
             return;
         }
         // Whoever comes back was not gone, and must not be taken out when it is away again some day.
-        condemned.removeIf(node -> state.standing(node) == null || isAlive(node));
-        if (!condemned.isEmpty() && state.phase() == RingState.Phase.STEADY) {
+        // An old heartbeat that others pass on lets a dead member seem alive, but makes no session.
+        condemned.removeIf(node -> state.standing(node) == null
+                || (isAlive(node) && seams.messenger().hasSession(node)));
+        RingState vouched =
+                rollCall.vouchedProposal(state, node -> condemned.contains(node) || isReplaced(state, node));
+        if (vouched != null) {
+            List<NodeId> left = Stream.concat(Stream.of(self()), state.voters().stream())
+                    .distinct()
+                    .filter(this::isAlive)
+                    .toList();
+            proposer.propose(vouched, left, left.size());
+            return;
+        }
+        if (!state.voters().contains(self())) {
+            return;
+        }
+        RingState own = rollCall.ownProposal(state);
+        if (own != null && propose(state, own)) {
+            return;
+        }
+        if (!condemned.isEmpty()
+                && state.phase() == RingState.Phase.STEADY
+                && state.attendance().next() == null) {
             removeCondemned(state);
         }
         // Who was told that members are gone can go on without them, where others cannot.
-        if (proposer.isBusy() || (condemned.isEmpty() && !turn.isOwn(state))) {
+        if (proposer.isBusy() || keeper.state() != state || (condemned.isEmpty() && !turn.isOwn(state))) {
             return;
         }
         RingState older = state.isServing() ? merger.target() : null;
@@ -95,7 +121,14 @@ final class RingSteward {
         }
         switch (state.phase()) {
             case FORMING -> formWith(state, candidates(state));
-            case STEADY -> begin(state);
+            case STEADY -> {
+                RingState attended = rollCall.nextProposal(state, turn.hadAllTime());
+                if (attended != null) {
+                    propose(state, attended);
+                } else if (rollCall.allowsMoves(state)) {
+                    begin(state);
+                }
+            }
             case STREAMING -> endStreaming(state);
             case SWITCHED -> finish(state);
             case DISSOLVED -> {}
@@ -117,6 +150,12 @@ final class RingSteward {
         return candidates;
     }
 
+    private boolean isReplaced(RingState state, NodeId node) {
+        return candidates(state).stream()
+                .map(EndpointState::place)
+                .anyMatch(place -> place != null && node.equals(place.replaces()));
+    }
+
     private void formWith(RingState state, List<EndpointState> candidates) {
         if (candidates.size() + 1 < seeds.expectedMembers()) {
             return;
@@ -126,7 +165,9 @@ final class RingSteward {
             members.add(seated(candidate, ringOf(state, members)));
         }
         members.add(seated(roster.table().self(), ringOf(state, members)));
-        propose(state, state.formed(members));
+        if (!members.stream().allMatch(RingMember::isWitness)) {
+            propose(state, state.formed(members));
+        }
     }
 
     private void begin(RingState state) {
@@ -153,9 +194,9 @@ final class RingSteward {
      * for as one that gains what the other had.
      */
     private List<NodeId> lostTogether(RingState state, NodeId first) {
-        List<NodeId> lost = state.voters().stream().filter(this::isLost).toList();
+        List<NodeId> lost = state.holders().stream().filter(this::isLost).toList();
         RingState next = state.changing(List.of(), lost, List.of());
-        RingChange change = new RingChange(ringOf(state, next.oldMembers()), ringOf(state, next.nextMembers()));
+        RingChange change = changeTo(next);
         return change.keepsQuorums() && change.canBeFetched(this::isAlive) ? lost : List.of(first);
     }
 
@@ -179,7 +220,10 @@ final class RingSteward {
             return;
         }
         Seat seat = state.seats().get(replaced);
-        if (seat != null && roster.state(replaced) == MemberState.DEAD && !leaving.contains(replaced)) {
+        if (seat != null
+                && seat.member().isWitness() == (place.weight() == 0)
+                && roster.state(replaced) == MemberState.DEAD
+                && !leaving.contains(replaced)) {
             joining.add(place.takenBy(candidate.peer().node())
                     .withTokens(seat.member().tokens()));
             leaving.add(replaced);
@@ -187,14 +231,20 @@ final class RingSteward {
     }
 
     private @Nullable NodeId firstLeaver(RingState state) {
-        for (NodeId node : state.voters()) {
+        List<NodeId> witnesses = state.witnesses();
+        for (NodeId node : state.seats().keySet()) {
             EndpointState known = roster.table().state(node);
             // One that ended before it was out has taken its wish back.
             boolean wants = known != null
                     && isAlive(node)
                     && known.status() == EndpointStatus.LEAVING
                     && known.ring().epoch().lineage() == state.epoch().lineage();
-            if ((wants || isLost(node)) && state.voters().size() > 1) {
+            // A witness is never lost by itself: without it the others would go on alone when the network is cut.
+            boolean goes = wants || (isLost(node) && !witnesses.contains(node));
+            if (goes
+                    && state.holders().stream()
+                            .anyMatch(other ->
+                                    !other.equals(node) && !state.attendance().misses(other))) {
                 return node;
             }
         }
@@ -220,13 +270,18 @@ final class RingSteward {
         RingChange change = changeTo(next);
         if (!change.keepsQuorums()) {
             LOG.warn("The ring cannot lose {} at once", leaving);
-        } else if (canEnd(change)) {
+        } else if (canEnd(change)
+                && next.holders().stream().anyMatch(node -> !next.attendance().misses(node))) {
             propose(state, next);
         }
     }
 
     private RingChange changeTo(RingState next) {
-        return new RingChange(ringOf(next, next.oldMembers()), ringOf(next, next.nextMembers()), next.removed());
+        Map<NodeId, Long> away = next.attendance().away();
+        return new RingChange(
+                ringOf(next, next.oldMembers()).without(away),
+                ringOf(next, next.nextMembers()).without(away),
+                next.removed());
     }
 
     /** Whether all who gain something are there to fetch it, and enough of those who have it. */
@@ -316,14 +371,16 @@ final class RingSteward {
      * could decide, one of them before those died. If so many are gone that there is no majority any more, all that are
      * left must agree: each of them may know what was decided with those who are gone.
      */
-    private void propose(RingState state, RingState next) {
+    private boolean propose(RingState state, RingState next) {
         List<NodeId> voters = new ArrayList<>(state.voters());
         voters.removeIf(node -> condemned.contains(node) && !isAlive(node));
         int required = Math.min(voters.size(), majority(state.voters().size()));
         // What some have accepted may be decided much later, when it is not true any more that a member is lost.
-        if (voters.stream().filter(this::isAlive).count() >= required) {
+        boolean isPossible = voters.stream().filter(this::isAlive).count() >= required;
+        if (isPossible) {
             proposer.propose(next, voters, required);
         }
+        return isPossible;
     }
 
     private RingMember seated(EndpointState candidate, Ring ring) {
@@ -332,6 +389,9 @@ final class RingSteward {
             throw new IllegalArgumentException("member " + candidate.peer() + " has not told its place");
         }
         RingMember member = place.takenBy(candidate.peer().node());
+        if (member.isWitness()) {
+            return member;
+        }
         return member.withTokens(
                 ring.members().isEmpty()
                         ? TokenAllocator.allocate(place.vnodes(), List.of(), seams.random())

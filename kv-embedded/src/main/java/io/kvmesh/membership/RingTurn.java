@@ -49,7 +49,7 @@ final class RingTurn {
 
     /** Whether all had the time to learn the present state. */
     boolean hadAllTime() {
-        return roundsInState >= PATIENCE_ROUNDS;
+        return latest.equals(roster.rings().epoch()) && roundsInState >= PATIENCE_ROUNDS;
     }
 
     private boolean isFirst(RingState state) {

@@ -1,6 +1,8 @@
 package io.kvmesh.membership;
 
+import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
+import io.kvmesh.ring.Attendance;
 import io.kvmesh.ring.Partitioner;
 import io.kvmesh.ring.Replication;
 import io.kvmesh.ring.Ring;
@@ -8,6 +10,7 @@ import io.kvmesh.ring.RingChange;
 import io.kvmesh.ring.RingState;
 import java.util.Arrays;
 import java.util.List;
+import java.util.SortedMap;
 import org.jspecify.annotations.Nullable;
 
 /** What follows from a state of the ring for reading and writing. Immutable. */
@@ -16,6 +19,8 @@ final class RingViews {
     private final @Nullable RingState state;
     private final Ring ring;
     private final @Nullable Ring otherRing;
+    private final Ring counting;
+    private final @Nullable Ring otherCounting;
     private final long[] changedAt;
 
     /**
@@ -34,6 +39,20 @@ final class RingViews {
         this.ring = ring;
         this.otherRing = otherRing;
         this.changedAt = changedAt;
+        Attendance attendance = state == null ? Attendance.UNSTATED : state.attendance();
+        SortedMap<NodeId, Long> next = attendance.next();
+        this.counting = ring.without(attendance.away());
+        this.otherCounting =
+                otherRing != null ? otherRing.without(attendance.away()) : next == null ? null : ring.without(next);
+    }
+
+    Ring counting() {
+        return counting;
+    }
+
+    @Nullable
+    Ring otherCounting() {
+        return otherCounting;
     }
 
     @Nullable
@@ -89,31 +108,35 @@ final class RingViews {
             Arrays.fill(changedAt, epoch.number());
             return;
         }
+        boolean isPair = state != null && state.isPair();
         for (int partition = 0; partition < changedAt.length; partition++) {
-            boolean same = ring.replicasOf(partition).equals(before.ring.replicasOf(partition))
-                    && written(partition).equals(before.written(partition));
-            if (!same) {
+            // The members of a pair are evened out under a state that differs in nothing else.
+            if (isPair || !roles(partition).equals(before.roles(partition))) {
                 changedAt[partition] = epoch.number();
             }
         }
     }
 
-    private List<?> written(int partition) {
-        return (otherRing == null ? ring : otherRing).replicasOf(partition);
+    private List<List<NodeId>> roles(int partition) {
+        return List.of(
+                ring.replicasOf(partition),
+                (otherRing == null ? ring : otherRing).replicasOf(partition),
+                counting.replicasOf(partition),
+                (otherCounting == null ? counting : otherCounting).replicasOf(partition));
     }
 
     RingEpoch epoch() {
         return epoch;
     }
 
-    /** The change that is under way; null if none is. */
+    /** The move of partitions that is under way, among the members that count; null if none is. */
     @Nullable
     RingChange change() {
-        if (state == null || otherRing == null) {
+        if (state == null || otherRing == null || otherCounting == null) {
             return null;
         }
         return state.phase() == RingState.Phase.STREAMING
-                ? new RingChange(ring, otherRing, state.removed())
-                : new RingChange(otherRing, ring, state.removed());
+                ? new RingChange(counting, otherCounting, state.removed())
+                : new RingChange(otherCounting, counting, state.removed());
     }
 }

@@ -40,7 +40,8 @@ final class RingVoter {
         if (asked.epoch().number() > known.epoch().number() + 1) {
             return RingMessage.ask(known.epoch());
         }
-        if (!known.voters().contains(seams.self().node())) {
+        // The proposer knows whose votes count: that of a member that is away does if all voters are gone for good.
+        if (known.standing(seams.self().node()) != RingState.Standing.MEMBER) {
             return null;
         }
         RingVote current =

@@ -31,6 +31,8 @@ final class Roster {
     private final long startedMicros;
     private RingViews rings;
     private boolean merging;
+    private Solitude solitude = Solitude.NONE;
+    private String absence = "";
     /** The members as the last view showed them, and those that the next one may show otherwise. */
     private final TreeMap<NodeId, ClusterView.Member> shown = new TreeMap<>();
 
@@ -89,6 +91,31 @@ final class Roster {
     void merging(boolean changed) {
         viewIsStale |= merging != changed;
         merging = changed;
+    }
+
+    Solitude solitude() {
+        return solitude.under(rings.epoch());
+    }
+
+    void solitude(Solitude changed) {
+        viewIsStale = true;
+        solitude = changed;
+    }
+
+    /** See {@link ClusterView#absence()}. Returns whether that is news. */
+    boolean absence(String changed) {
+        boolean isNews = !absence.equals(changed);
+        viewIsStale |= isNews;
+        absence = changed;
+        return isNews;
+    }
+
+    /** For how long this member has listened without hearing of another one. */
+    long silentNanos(NodeId node) {
+        Contact contact = detector.contact(node);
+        return contact == null
+                ? Long.MAX_VALUE
+                : (long) (contact.arrivals.silence(nowNanos()) * seams.config().gossipIntervalNanos());
     }
 
     /** For how long a member has been dead; negative if it is not. */
@@ -338,7 +365,8 @@ final class Roster {
         }
         Place place = table.self().place();
         String dataCenter = place == null ? null : place.dataCenter();
-        ClusterView changed = new ClusterView(seams.self().node(), rings, merging, dataCenter, shown);
+        ClusterView changed =
+                new ClusterView(seams.self().node(), rings, merging, dataCenter, shown).with(solitude(), absence);
         toShow.clear();
         viewIsStale = false;
         return changed;

@@ -17,4 +17,5 @@ record SavedRing(
         RingVote vote,
         List<RingState> dissolved,
         boolean merging,
-        List<Departures.Departure> departures) {}
+        List<Departures.Departure> departures,
+        Solitude solitude) {}

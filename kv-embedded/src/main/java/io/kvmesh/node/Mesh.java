@@ -17,6 +17,7 @@ import io.kvmesh.model.HybridClock;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.repair.Bootstrap;
+import io.kvmesh.repair.Briefings;
 import io.kvmesh.repair.CatchUp;
 import io.kvmesh.repair.DirectoryHistory;
 import io.kvmesh.repair.GivingUp;
@@ -28,6 +29,7 @@ import io.kvmesh.replica.MapLists;
 import io.kvmesh.replica.Replica;
 import io.kvmesh.replica.RingFence;
 import io.kvmesh.replica.Settler;
+import io.kvmesh.ring.Attendance;
 import io.kvmesh.ring.Partitioner;
 import io.kvmesh.ring.Replication;
 import io.kvmesh.ring.RingState;
@@ -54,8 +56,10 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
+import java.util.function.ToLongFunction;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -72,6 +76,13 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
 
     /** For how long a reason is shown. One that lasts is told again every minute. */
     private static final long REJECTION_NANOS = TimeUnit.MINUTES.toNanos(2);
+
+    /** How long a member that is closed waits for the others to agree that they go on without it. */
+    private static final long STEP_BACK_NANOS = TimeUnit.SECONDS.toNanos(2);
+    /** How much longer if they have agreed, and are being briefed. Containers are killed after 30 s as a rule. */
+    private static final long HAND_OVER_NANOS = TimeUnit.SECONDS.toNanos(18);
+    /** How long the opening waits until a member that was away counts again. Later that goes on in the background. */
+    private static final long RETURN_NANOS = TimeUnit.SECONDS.toNanos(10);
 
     private final KvConfig config;
     private final Environment environment;
@@ -93,6 +104,8 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
     private final RepairHistory repairHistory;
     private final GivingUp givingUp;
     private final Rebuild rebuild;
+    private final Briefings briefings;
+    private final Signal returned = new Signal();
     private final DirectoryHistory directoryHistory;
     /** By address, each reason that kept this member and another one apart. Guarded by itself. */
     private final Map<String, Rejection> rejections = new TreeMap<>();
@@ -111,6 +124,8 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
 
     /** Whether this member takes over what it has lost with its power. */
     private volatile boolean catchingUp;
+
+    private volatile boolean serving;
 
     private record Rejection(String reason, long atNanos) {}
 
@@ -138,7 +153,8 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
                 this);
         membership = new Membership(
                 MembershipConfig.of(config.gossipInterval().toNanos(), config.suspicionThreshold())
-                        .removingAfter(config.removeAfter().toNanos()),
+                        .removingAfter(config.removeAfter().toNanos())
+                        .goingOnAloneAfter(config.goOnAloneAfter()),
                 self,
                 partitioner,
                 Replication.of(config),
@@ -157,6 +173,7 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
                 new Rebuild(repairSeams, repairHistory, fence, config.gcGrace().toNanos() / 1_000, this::useStore);
         directoryHistory = new DirectoryHistory(repairSeams, rebuild, this::useStore);
         givingUp = new GivingUp(repairSeams, repairHistory, this::origin, membership::handedOver);
+        briefings = new Briefings(repairSeams, this::isReady, membership::onAttendanceNews);
         new MapLists(engine, fence).register(messenger);
     }
 
@@ -187,6 +204,42 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
 
     void remove(NodeId node) {
         membership.remove(node);
+    }
+
+    void goOnAlone() {
+        Signal over = new Signal();
+        AtomicReference<@Nullable StoreException> refusal = new AtomicReference<>();
+        membership.goOnAlone(reason -> {
+            refusal.set(reason);
+            over.fire();
+        });
+        if (!await(over, config.joinTimeout().toNanos())) {
+            throw new StoreException(
+                    "this member is being closed, or too busy to decide; its health tells if it is alone");
+        }
+        StoreException reason = refusal.get();
+        if (reason != null) {
+            throw new StoreException(String.valueOf(reason.getMessage()), reason);
+        }
+    }
+
+    /** Settles with the others that they go on without this member, if they need that and it does not take long. */
+    void stepBack() {
+        if (!serving) {
+            return;
+        }
+        Signal mayStop = membership.stepBack();
+        if (!await(mayStop, STEP_BACK_NANOS) && view().attendance().next() != null) {
+            await(mayStop, HAND_OVER_NANOS);
+        }
+        if (!mayStop.isFired()) {
+            LOG.warn("This member is closed although the others have not agreed to go on without it");
+        }
+    }
+
+    private boolean await(Signal signal, long nanos) {
+        environment.blocking().awaitInterrupted(signal, environment.clock().monotonicNanos() + nanos);
+        return signal.isFired();
     }
 
     /** What this member fetches, since it gains partitions. */
@@ -288,12 +341,43 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
     }
 
     /** Returns when this member answers reads, or is known to lack too much for that. */
-    void awaitReads() {
+    void awaitReads(ToLongFunction<NodeId> hintsLeft) {
         if (catchingUp) {
             rebuild.poweredMicros().ifPresent(this::catchUp);
         }
         directoryHistory.await(environment.blocking());
         catchingUp = false;
+        serving = true;
+        briefings.start(hintsLeft);
+        membership.onAttendanceNews();
+        if (isReturning(view()) && isReady()) {
+            // So that the other member can be closed as soon as this one is open.
+            await(returned, Math.min(RETURN_NANOS, config.joinTimeout().toNanos()));
+        }
+    }
+
+    /** Whether this member is away, and one that counts is there to bring it what it missed. */
+    private boolean isReturning(ClusterView view) {
+        Attendance attendance = view.attendance();
+        return attendance.misses(engineNode)
+                && view.ring().members().stream().anyMatch(node -> view.isAlive(node) && !attendance.misses(node));
+    }
+
+    @Override
+    public boolean isReady() {
+        return serving
+                && rebuilding().isEmpty()
+                && repairSeams.engine().damages().all().isEmpty();
+    }
+
+    @Override
+    public Membership.@Nullable Owed owed() {
+        return briefings.owed();
+    }
+
+    @Override
+    public boolean isSilent(NodeId node) {
+        return silentPeers.contains(node);
     }
 
     private void catchUp(long poweredMicros) {
@@ -308,10 +392,15 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
         // The last one of a ring has forgotten the others.
         boolean wasMember = !opened.peers().isEmpty() || Membership.knowsRing(opened);
         store = opened;
+        if (config.weight() == 0 && !Membership.knowsRing(opened) && !isNothingLeft(RingEpoch.NONE)) {
+            throw new StoreException("a witness (weight 0) holds no keys, and " + config.directory()
+                    + " has some: give it an empty directory");
+        }
         rebuild.open(opened, wasMember, environment.boot());
         catchingUp = config.durability() != Durability.SYNC
                 && rebuild.poweredMicros().isPresent();
         directoryHistory.open(opened);
+        briefings.load(opened);
         List<PeerAddress> seeds =
                 config.seeds().stream().map(PeerAddress::parse).toList();
         seeds.stream().filter(seed -> !seed.equals(address)).forEach(silentSeeds::add);
@@ -439,6 +528,10 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
         bootstrap.onView(view);
         directoryHistory.onView(view);
         givingUp.onView(view);
+        briefings.onView(view);
+        if (serving && !isReturning(view)) {
+            returned.fire();
+        }
         fireIfEnough(view);
     }
 
@@ -454,8 +547,18 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
         if (ring == null || ring.phase() == RingState.Phase.FORMING) {
             return false;
         }
+        List<NodeId> voters = ring.voters();
+        // Nobody waits for members that the ring does without.
+        long witnesses = ring.witnesses().stream()
+                .filter(node -> !node.equals(engineNode) && (view.isAlive(node) || !voters.contains(node)))
+                .count();
+        long away = ring.attendance().away().keySet().stream()
+                .filter(node -> !view.isAlive(node))
+                .count();
         int comes = view.ring().contains(engineNode) ? 0 : 1;
-        return view.servingCount() > 0 && view.servingCount() + comes >= membership.expectedMembers();
+        return view.solitude().isAlone()
+                || (view.servingCount() > 0
+                        && view.servingCount() + comes + witnesses + away >= membership.expectedMembers());
     }
 
     @Override
@@ -483,7 +586,8 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
         return Optional.ofNullable(superseded)
                 .or(() -> Optional.ofNullable(unsaved))
                 .or(this::rejection)
-                .or(this::silence);
+                .or(this::silence)
+                .or(briefings::problem);
     }
 
     private Optional<String> rejection() {
@@ -596,6 +700,7 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
             if (opened != null) {
                 rebuild.noteStop(opened);
                 directoryHistory.save(opened);
+                briefings.save(opened);
                 opened.close();
             }
         } finally {

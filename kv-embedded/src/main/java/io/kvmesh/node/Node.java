@@ -46,6 +46,7 @@ import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.transport.Messenger;
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
@@ -306,6 +307,9 @@ public final class Node implements AutoCloseable {
 
     private void closeAll() {
         try {
+            if (mesh != null) {
+                mesh.stepBack();
+            }
             if (clocks != null) {
                 clocks.close();
             }
@@ -367,7 +371,7 @@ public final class Node implements AutoCloseable {
                     .scheduler()
                     .job(Lane.CONTROL, "learning of maps", AGREEMENTS_LOOK_NANOS, this::refreshMaps)
                     .runAfter(AGREEMENTS_LOOK_NANOS);
-            mesh.awaitReads();
+            mesh.awaitReads(Objects.requireNonNull(handoff)::hurry);
         }
         long tookMillis = (environment.clock().monotonicNanos() - startNanos) / 1_000_000;
         LOG.info("store {} is ready after {} ms, {}", engine.nodeId(), tookMillis, admin.place());

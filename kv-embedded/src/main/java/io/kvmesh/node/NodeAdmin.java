@@ -12,6 +12,7 @@ import io.kvmesh.api.RepairInfo;
 import io.kvmesh.api.RepairResult;
 import io.kvmesh.api.RingInfo;
 import io.kvmesh.api.StorageInfo;
+import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.api.StoreException;
 import io.kvmesh.api.StreamInfo;
 import io.kvmesh.api.TrafficInfo;
@@ -21,8 +22,6 @@ import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.repair.AntiEntropy;
-import io.kvmesh.ring.Replication;
-import io.kvmesh.ring.Ring;
 import io.kvmesh.ring.RingMember;
 import io.kvmesh.ring.RingState;
 import io.kvmesh.runtime.Jobs;
@@ -115,9 +114,9 @@ final class NodeAdmin implements Admin {
     }
 
     private static @Nullable RingMember place(ClusterView current, NodeId node) {
-        RingMember place = current.ring().member(node);
-        Ring other = current.otherRing();
-        return place == null && other != null ? other.member(node) : place;
+        RingState ring = current.ringState();
+        RingState.Seat seat = ring == null ? null : ring.seats().get(node);
+        return seat == null ? current.ring().member(node) : seat.member();
     }
 
     /** What a member has that left, or was taken out, others fetch from it or get from it. */
@@ -141,7 +140,8 @@ final class NodeAdmin implements Admin {
             return ring == null && current.ring().contains(node) ? MemberStanding.MEMBER : MemberStanding.NONE;
         }
         return switch (standing) {
-            case MEMBER -> MemberStanding.MEMBER;
+            case MEMBER ->
+                current.isAlive(node) && isAway(current, node) ? MemberStanding.JOINING : MemberStanding.MEMBER;
             case JOINING -> MemberStanding.JOINING;
             case LEAVING, REMOVED -> MemberStanding.LEAVING;
         };
@@ -326,15 +326,42 @@ final class NodeAdmin implements Admin {
         ClusterView current = view.get();
         RingState ring = current.ringState();
         boolean settled = mesh == null || (ring != null && ring.phase() == RingState.Phase.STEADY);
-        boolean complete = current.ring().members().size() >= current.ring().replicationFactor();
+        boolean isPair = ring != null && ring.isPair();
+        boolean complete =
+                isPair || current.ring().members().size() >= current.ring().replicationFactor();
         boolean allAlive = current.ring().members().stream().allMatch(current::isAlive);
         Set<NodeId> clocksOff = clocks == null ? Set.of() : clocks.findings().off();
         // A member whose own clock is off can be stopped: the others agree.
         return settled
                 && complete
                 && allAlive
-                && RingReport.canDoWithout(current, clocksOff)
+                && (isPair
+                        ? clocksOff.stream().allMatch(current.self()::equals)
+                        : RingReport.canDoWithout(current, clocksOff))
                 && health(List.of()).status() == Health.Status.OK;
+    }
+
+    @Override
+    public List<String> away() {
+        ClusterView current = view.get();
+        return current.ring().members().stream()
+                .filter(node -> isAway(current, node))
+                .map(NodeId::toString)
+                .toList();
+    }
+
+    private static boolean isAway(ClusterView current, NodeId node) {
+        return current.solitude().isAlone()
+                ? !node.equals(current.self()) && current.ring().contains(node)
+                : current.attendance().away().containsKey(node);
+    }
+
+    @Override
+    public void goOnAlone() {
+        if (closed.getAsBoolean()) {
+            throw new StoreClosedException("the store is closed");
+        }
+        requireMesh().goOnAlone();
     }
 
     @Override
@@ -348,7 +375,9 @@ final class NodeAdmin implements Admin {
         ClusterView current = view.get();
         RingState ring = current.ringState();
         Set<NodeId> seated = ring == null ? Set.of() : ring.seats().keySet();
-        if (ring == null || !ring.voters().contains(current.self())) {
+        if (ring == null
+                || (!ring.voters().contains(current.self())
+                        && !current.solitude().isAlone())) {
             throw new StoreException("this member has no vote in the ring; ask one that has: " + seated);
         }
         for (NodeId node : seated) {
@@ -391,8 +420,11 @@ final class NodeAdmin implements Admin {
             problems.add("the ring is changing: " + ring);
         }
 
+        if (!current.absence().isEmpty()) {
+            problems.add(current.absence());
+        }
         ReplacedMember.problem(config, current).ifPresent(problems::add);
-        ReplicationReport.addProblems(current, Replication.of(config), problems);
+        ReplicationReport.addProblems(current, config, problems);
         int withoutQuorum = RingReport.ring(current).withoutQuorum();
         if (withoutQuorum > 0) {
             problems.add(withoutQuorum + " of " + current.ring().partitioner().partitions()

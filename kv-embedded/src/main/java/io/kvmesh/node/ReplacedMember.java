@@ -23,6 +23,10 @@ final class ReplacedMember {
                     + ring.seats().keySet()
                     + "; correct the setting replaces, or leave it out");
         }
+        if (ring.witnesses().contains(replaced) != (config.weight() == 0)) {
+            return Optional.of("this member cannot take the place of member " + replaced
+                    + ": only one of them is a witness; correct the setting weight or replaces");
+        }
         return view.isAlive(replaced)
                 ? Optional.of("this member waits for the place of member " + replaced
                         + ", which is alive: stop that one, or correct the setting replaces")

@@ -1,5 +1,6 @@
 package io.kvmesh.node;
 
+import io.kvmesh.api.KvConfig;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.ring.Replication;
 import io.kvmesh.ring.RingMember;
@@ -10,8 +11,9 @@ import java.util.List;
 final class ReplicationReport {
     private ReplicationReport() {}
 
-    /** @param asked what the settings of this member say; the ring goes by what its founder's said */
-    static void addProblems(ClusterView view, Replication asked, List<String> problems) {
+    /** The ring goes by the settings of its founder. */
+    static void addProblems(ClusterView view, KvConfig config, List<String> problems) {
+        Replication asked = Replication.of(config);
         RingState state = view.ringState();
         if (state != null && !state.replication().equals(asked)) {
             problems.add("the settings of this member ask for replication " + asked + ", but the ring was founded with "
@@ -23,9 +25,16 @@ final class ReplicationReport {
                     .byDataCenter()
                     .forEach((name, copies) ->
                             addIfTooFew(membersIn(view, name), copies, " in data centre " + name, problems));
-        } else {
+        } else if (state == null || !isPairByChoice(state, config)) {
             addIfTooFew(view.ring().members().size(), replication.total(), "", problems);
         }
+    }
+
+    /** Two members are no shortage with the default of three copies, unless more members are expected. */
+    private static boolean isPairByChoice(RingState state, KvConfig config) {
+        return state.isPair()
+                && state.replication().total() <= 3
+                && config.expectMembers() <= state.seats().size();
     }
 
     private static void addIfTooFew(int members, int copies, String where, List<String> problems) {

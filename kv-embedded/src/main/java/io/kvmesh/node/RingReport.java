@@ -24,7 +24,8 @@ final class RingReport {
         int withoutQuorum = 0;
         int unreachable = 0;
         for (PartitionInfo partition : under) {
-            withoutQuorum += partition.alive() < quorum(partition.replicas().size()) ? 1 : 0;
+            List<NodeId> counting = view.counting().replicasOf(partition.partition());
+            withoutQuorum += alive(view, counting) < quorum(counting.size()) ? 1 : 0;
             unreachable += partition.alive() == 0 ? 1 : 0;
         }
         under.sort(Comparator.comparingInt(PartitionInfo::alive).thenComparingInt(PartitionInfo::partition));

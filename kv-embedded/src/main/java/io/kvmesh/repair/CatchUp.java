@@ -90,7 +90,7 @@ public final class CatchUp {
 
     /** What each other replica has of the partitions that this member holds. */
     private static List<Leg> legs(ClusterView view) {
-        Ring ring = view.ring();
+        Ring ring = view.counting();
         List<KeySpan> held = new ArrayList<>();
         for (int partition = 0; partition < ring.partitioner().partitions(); partition++) {
             if (ring.replicasOf(partition).contains(view.self())) {

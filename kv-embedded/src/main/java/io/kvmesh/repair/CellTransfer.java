@@ -1,5 +1,6 @@
 package io.kvmesh.repair;
 
+import io.kvmesh.codec.ByteReader;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.MapId;
@@ -18,9 +19,11 @@ final class CellTransfer {
     private final RepairSeams seams;
     private final MapId map;
     private final MovedCells moved;
+    private final Question.Patience patience;
 
     /** @param moved counts what this moves */
-    CellTransfer(RepairSeams seams, MapId map, MovedCells moved) {
+    CellTransfer(RepairSeams seams, MapId map, MovedCells moved, Question.Patience patience) {
+        this.patience = patience;
         this.seams = seams;
         this.map = map;
         this.moved = moved;
@@ -36,7 +39,11 @@ final class CellTransfer {
             List<Key> asked = new ArrayList<>(keys.subList(0, countUpTo(keys, MerkleMessages.PAGE_BYTES_MAX)));
             int askedCount = asked.size();
             List<KeyedCell> cells = Question.compare(
-                    seams, from, MerkleMessages.cells(map, asked), reply -> MerkleMessages.readFound(reply, asked));
+                    seams,
+                    from,
+                    patience,
+                    MerkleMessages.cells(map, asked),
+                    reply -> MerkleMessages.readFound(reply, asked));
             keys.subList(0, askedCount - asked.size()).clear();
             seams.settle(map, cells.stream().filter(isInDoubt).toList());
             LocalWrites.write(seams, map, cells);
@@ -76,7 +83,7 @@ final class CellTransfer {
             keys.subList(0, taken).clear();
             if (!batch.isEmpty()) {
                 seams.settle(map, batch.stream().filter(isInDoubt).toList());
-                Question.demand(seams, to, MerkleMessages.push(map, batch));
+                Question.compare(seams, to, patience, MerkleMessages.push(map, batch), ByteReader::remaining);
                 moved.pushed += batch.size();
                 seams.pay(bytes);
             }

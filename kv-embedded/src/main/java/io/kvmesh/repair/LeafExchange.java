@@ -74,7 +74,7 @@ final class LeafExchange {
         this.mode = mode;
         this.undecidedBeforeMicros = undecidedBeforeMicros;
         this.lister = new EntryLister(scope, levels);
-        this.transfer = new CellTransfer(seams, scope.map(), moved);
+        this.transfer = new CellTransfer(seams, scope.map(), moved, Question.Patience.LONG);
         leaves.values().forEach(allLeaves::or);
     }
 

@@ -22,7 +22,13 @@ enum MerkleKind {
     /** Which maps there are. */
     MAPS(9),
     /** A member tells when its directory was opened, and how far its log is. */
-    HISTORY(10);
+    HISTORY(10),
+    /** In which runs of keys does the member differ? */
+    RUNS(11),
+    /** Which of these versions does the member lack? */
+    OFFER(12),
+    /** Makes sure that what a briefing brought lasts. */
+    BRIEFED(13);
 
     private static final MerkleKind[] KINDS = values();
 

@@ -29,7 +29,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Answers the members that compare their partitions with this one. Safe for any thread: requests are served on the
- * compaction lane, and on the flush lane if they sync files.
+ * compaction lane, on the flush lane if they sync files, and on the read lane for a {@link Briefing}.
  */
 public final class MerkleService {
     private static final int SMALL_REPLY_BYTES = 32;
@@ -63,6 +63,8 @@ public final class MerkleService {
         }
         Lane lane = switch (kind) {
             case OPEN, SEAL -> Lane.FLUSH;
+            // A member that stops waits for these, and must not wait for a flush or a merge.
+            case RUNS, OFFER, PUSH, BRIEFED -> Lane.READ;
             case HISTORY -> Lane.CONTROL;
             default -> Lane.COMPACT;
         };
@@ -85,6 +87,13 @@ public final class MerkleService {
                 case PUSH -> onPush(request, body);
                 case SEAL -> onSeal(request, body);
                 case MARK -> onMark(request, body);
+                case RUNS -> answer(request, SMALL_REPLY_BYTES, reply -> Briefing.answerRuns(seams, body, reply));
+                case OFFER ->
+                    answer(
+                            request,
+                            SMALL_REPLY_BYTES,
+                            reply -> Briefing.answerOffer(seams, readMap(body), body, reply));
+                case BRIEFED -> answer(request, SMALL_REPLY_BYTES, reply -> Briefing.answerBriefed(seams, body));
                 case MAPS -> onMaps(request);
                 case HISTORY -> onHistory(request, body);
             }

@@ -12,6 +12,7 @@ import io.kvmesh.runtime.Signal;
 import io.kvmesh.transport.Verb;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -30,11 +31,12 @@ final class Question implements PeerCall.Asker {
     private final RepairSeams seams;
     private final NodeId peer;
     private final long deadlineNanos;
+    private final BooleanSupplier lasts;
     private final Signal over = new Signal();
-    private @Nullable ReplyStatus status;
+    private volatile @Nullable ReplyStatus status;
     private byte[] answer = new byte[0];
     private @Nullable Refusal refusal;
-    private String obstacle = "";
+    private volatile String obstacle = "is not waited for any more";
 
     /** Reads an answer. */
     @FunctionalInterface
@@ -47,10 +49,22 @@ final class Question implements PeerCall.Asker {
         T read(ReplyStatus status, ByteReader answer);
     }
 
-    private Question(RepairSeams seams, NodeId peer) {
+    /**
+     * How a question is repeated.
+     *
+     * @param firstNanos how long the first answer is waited for; each further one twice as long
+     * @param lasts whether the answer is still of use
+     * @param whenBusy run before a member that was busy is asked again
+     */
+    record Patience(long firstNanos, BooleanSupplier lasts, Runnable whenBusy) {
+        static final Patience LONG = new Patience(ANSWER_NANOS, () -> true, () -> {});
+    }
+
+    private Question(RepairSeams seams, NodeId peer, long answerNanos, BooleanSupplier lasts) {
+        this.lasts = lasts;
         this.seams = seams;
         this.peer = peer;
-        this.deadlineNanos = seams.clock().monotonicNanos() + ANSWER_NANOS;
+        this.deadlineNanos = seams.clock().monotonicNanos() + answerNanos;
     }
 
     /**
@@ -66,7 +80,7 @@ final class Question implements PeerCall.Asker {
             int payloadBytes,
             Consumer<ByteWriter> payload,
             Reading<T> reading) {
-        Question question = new Question(seams, peer);
+        Question question = new Question(seams, peer, ANSWER_NANOS, () -> true);
         question.await(verb, payloadBytes, payload);
         return question.read(reading);
     }
@@ -78,11 +92,20 @@ final class Question implements PeerCall.Asker {
      * @throws io.kvmesh.api.KvException if there is no answer, a refusal, or an answer that cannot be read
      */
     static <T> T compare(RepairSeams seams, NodeId peer, ByteWriter payload, Function<ByteReader, T> reading) {
+        return compare(seams, peer, Patience.LONG, payload, reading);
+    }
+
+    static <T> T compare(
+            RepairSeams seams, NodeId peer, Patience patience, ByteWriter payload, Function<ByteReader, T> reading) {
+        long answerNanos = patience.firstNanos();
         long endNanos = seams.clock().monotonicNanos() + PATIENCE_NANOS;
         while (true) {
-            Question question = new Question(seams, peer);
+            Question question = new Question(seams, peer, answerNanos, patience.lasts());
+            answerNanos = Math.min(2 * answerNanos, ANSWER_NANOS);
             question.await(Verb.MERKLE, payload.length(), to -> to.putBytes(payload.array(), 0, payload.length()));
-            if (seams.clock().monotonicNanos() - endNanos >= 0 || !question.isToBeRepeated()) {
+            if (seams.clock().monotonicNanos() - endNanos >= 0
+                    || !patience.lasts().getAsBoolean()
+                    || !question.isToBeRepeated(patience)) {
                 return question.read((status, answer) -> {
                     String reason = MerkleMessages.readRefusal(status, answer);
                     if (reason != null) {
@@ -99,8 +122,9 @@ final class Question implements PeerCall.Asker {
         compare(seams, peer, payload, ByteReader::remaining);
     }
 
-    private boolean isToBeRepeated() {
+    private boolean isToBeRepeated(Patience patience) {
         if (refusal == Refusal.OVERLOADED) {
+            patience.whenBusy().run();
             seams.jobs().pause(OVERLOAD_PAUSE_NANOS);
             return true;
         }
@@ -142,5 +166,12 @@ final class Question implements PeerCall.Asker {
         refusal = why;
         obstacle = reason;
         over.fire();
+    }
+
+    @Override
+    public void onTick(long nowNanos) {
+        if (!lasts.getAsBoolean()) {
+            over.fire();
+        }
     }
 }

@@ -4,6 +4,7 @@ import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.membership.ClusterView;
+import io.kvmesh.membership.Solitude;
 import io.kvmesh.metadata.NodeStore;
 import io.kvmesh.metadata.NodeStoreException;
 import io.kvmesh.model.NodeId;
@@ -355,8 +356,11 @@ public final class Rebuild {
         LOG.info("This member is compared with other replicas, and answers reads again");
     }
 
-    private static boolean isAlone(ClusterView view, int partition) {
-        return Replicas.others(view, partition).isEmpty();
+    /** A member that the others have left alone has missed nothing; an operator may say so of one that has. */
+    private boolean isAlone(ClusterView view, int partition) {
+        List<NodeId> others = Replicas.others(view, partition);
+        boolean countsAlone = view.counting().replicasOf(partition).equals(List.of(view.self()));
+        return others.isEmpty() || (countsAlone && (!lost || view.solitude().kind() == Solitude.Kind.DECIDED));
     }
 
     /** Whether so many others are alive that together they have all that this member lacks. */

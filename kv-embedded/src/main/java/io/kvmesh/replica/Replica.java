@@ -182,7 +182,7 @@ public final class Replica {
     }
 
     /** The greatest stamp at or below which this member may have promised something for some keys. */
-    long horizonMicros(KeySpan span) {
+    public long horizonMicros(KeySpan span) {
         return engine.exclusively(
                 () -> ballots.horizonMicros(span.from().partition(), RingFence.lastPartition(span.to())));
     }

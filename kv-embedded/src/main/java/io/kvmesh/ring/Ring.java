@@ -7,8 +7,13 @@ import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.function.IntFunction;
+import java.util.function.Predicate;
+import java.util.function.ToLongFunction;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -24,6 +29,7 @@ public final class Ring {
     private final SortedMap<NodeId, RingMember> members;
     private final List<List<NodeId>> replicasByPartition;
     private final boolean inOneDataCenter;
+    private final boolean narrowed;
 
     private Ring(Partitioner partitioner, Replication replication, SortedMap<NodeId, RingMember> members) {
         this.partitioner = partitioner;
@@ -32,12 +38,26 @@ public final class Ring {
         this.inOneDataCenter =
                 members.values().stream().map(RingMember::dataCenter).distinct().count() <= 1;
         this.replicasByPartition = place(partitioner, replication, List.copyOf(members.values()));
+        this.narrowed = false;
     }
 
-    /** The ring of the given members; a token that two of them claim belongs to the one with the smaller identity. */
+    private Ring(Ring whole, IntFunction<List<NodeId>> replicas) {
+        this.partitioner = whole.partitioner;
+        this.replication = whole.replication;
+        this.members = whole.members;
+        this.inOneDataCenter = whole.inOneDataCenter;
+        this.replicasByPartition =
+                IntStream.range(0, whole.partitions()).mapToObj(replicas).toList();
+        this.narrowed = true;
+    }
+
+    /**
+     * The ring of the given members, witnesses left out. A token that two of them claim belongs to the one with the
+     * smaller identity.
+     */
     public static Ring of(Partitioner partitioner, Replication replication, Collection<RingMember> members) {
         TreeMap<NodeId, RingMember> sorted = new TreeMap<>();
-        members.forEach(member -> sorted.put(member.node(), member));
+        members.stream().filter(member -> !member.isWitness()).forEach(member -> sorted.put(member.node(), member));
         return new Ring(partitioner, replication, sorted);
     }
 
@@ -47,6 +67,53 @@ public final class Ring {
         List<RingMember> members = new ArrayList<>();
         tokens.forEach((node, nodeTokens) -> members.add(RingMember.of(node, List.copyOf(nodeTokens))));
         return of(partitioner, Replication.of(replicationFactor), members);
+    }
+
+    /** This ring with only those replicas that count while members are away: see {@link Attendance}. */
+    public Ring without(Map<NodeId, Long> away) {
+        if (away.isEmpty()) {
+            return this;
+        }
+        ToLongFunction<NodeId> wentAt = node -> away.getOrDefault(node, Long.MAX_VALUE);
+        return new Ring(this, partition -> {
+            long last = replicasOf(partition).stream().mapToLong(wentAt).max().orElse(0);
+            return replicasOf(partition).stream()
+                    .filter(node -> wentAt.applyAsLong(node) == last)
+                    .toList();
+        });
+    }
+
+    /** A ring in which a member is the only replica of what it holds in this one. The rest is as in the other. */
+    public Ring withOnly(NodeId node, Ring rest) {
+        return new Ring(
+                this, partition -> replicasOf(partition).contains(node) ? List.of(node) : rest.replicasOf(partition));
+    }
+
+    /** Whether replicas are left out, since they do not count. */
+    public boolean isNarrowed() {
+        return narrowed;
+    }
+
+    /** Whether a partition has a quorum, of all replicas or in a data centre, only as long as one member is there. */
+    public boolean needs(NodeId node, int partition, Predicate<NodeId> isThere) {
+        List<NodeId> replicas = replicasOf(partition);
+        RingMember member = members.get(node);
+        return member != null
+                && replicas.contains(node)
+                && (isBareQuorum(replicas, isThere)
+                        || (replication.isPerDataCenter()
+                                && isBareQuorum(replicasIn(member.dataCenter(), partition), isThere)));
+    }
+
+    private static boolean isBareQuorum(List<NodeId> replicas, Predicate<NodeId> isThere) {
+        return replicas.stream().filter(isThere).count() == replicas.size() / 2 + 1;
+    }
+
+    List<NodeId> replicasIn(String dataCenter, int partition) {
+        return replicasOf(partition).stream()
+                .filter(node ->
+                        Objects.requireNonNull(members.get(node)).dataCenter().equals(dataCenter))
+                .toList();
     }
 
     public Partitioner partitioner() {

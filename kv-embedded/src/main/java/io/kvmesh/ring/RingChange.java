@@ -11,6 +11,7 @@ import java.util.SortedSet;
 import java.util.TreeSet;
 import java.util.function.Predicate;
 import java.util.function.ToIntFunction;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -174,7 +175,28 @@ public final class RingChange {
 
     /** Whether so many of the old replicas are there that they know what quorums of them acknowledged. */
     public boolean isKeptByThose(Predicate<NodeId> there) {
-        return isTrueOf(there, RingChange::enoughToFetch);
+        return isTrueOf(there, this::enoughToFetch);
+    }
+
+    /** Whether a quorum of the replicas before, and one of those after, is there wherever these differ. */
+    public boolean hasQuorums(Predicate<NodeId> isThere) {
+        Predicate<List<NodeId>> hasOne = replicas ->
+                replicas.isEmpty() || replicas.stream().filter(isThere).count() >= quorum(replicas);
+        return IntStream.range(0, before.partitions())
+                .filter(this::touches)
+                .mapToObj(this::countedTogether)
+                .flatMap(List::stream)
+                .allMatch(counted -> counted.old().equals(counted.next())
+                        || (hasOne.test(counted.old()) && hasOne.test(counted.next())));
+    }
+
+    /** Whether each quorum of a partition afterwards is one before, as when three replicas become two. */
+    public boolean onlyNarrows(int partition) {
+        return countedTogether(partition).stream()
+                .allMatch(counted -> counted.old().equals(counted.next())
+                        || (!counted.next().isEmpty()
+                                && counted.old().containsAll(counted.next())
+                                && quorum(counted.next()) == quorum(counted.old())));
     }
 
     /** Whether something is true of so many of the old replicas wherever these change. */
@@ -216,8 +238,8 @@ public final class RingChange {
 
     private Counted countedIn(int partition, String dataCenter) {
         return new Counted(
-                inDataCenter(before, partition, dataCenter),
-                inDataCenter(after, partition, dataCenter),
+                before.replicasIn(dataCenter, partition),
+                after.replicasIn(dataCenter, partition),
                 membersByDataCenter.getOrDefault(dataCenter, 0));
     }
 
@@ -237,10 +259,11 @@ public final class RingChange {
      * So many have what any quorum had. Where all members, of a data centre if there are quorums of each, are replicas,
      * there may have been more of them once, and of those that acknowledged a write one may be left: then it takes a
      * majority.
+     * So it does while members are away.
      */
-    private static int enoughToFetch(Counted counted) {
+    private int enoughToFetch(Counted counted) {
         List<NodeId> old = counted.old();
-        return old.size() == counted.members() ? quorum(old) : enough(old);
+        return before.isNarrowed() || old.size() == counted.members() ? quorum(old) : enough(old);
     }
 
     /** So many have one of every quorum among them. */
@@ -261,14 +284,5 @@ public final class RingChange {
         int index = come.indexOf(gainer);
         // With more copies than before, quorums grow, and no place is exactly another's.
         return old.size() == next.size() && index >= 0 && index < gone.size() ? gone.get(index) : null;
-    }
-
-    private static List<NodeId> inDataCenter(Ring ring, int partition, String dataCenter) {
-        return ring.replicasOf(partition).stream()
-                .filter(node -> {
-                    RingMember member = ring.member(node);
-                    return member != null && member.dataCenter().equals(dataCenter);
-                })
-                .toList();
     }
 }

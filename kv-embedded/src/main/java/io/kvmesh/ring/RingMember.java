@@ -7,7 +7,7 @@ import java.util.List;
 /**
  * What of one member decides which partitions it holds. Immutable.
  *
- * @param weight how much it should hold, compared with others; positive
+ * @param weight how much it should hold, compared with others; 0 for a witness
  * @param dataCenter where it is: members of one data centre reach each other fast
  * @param rack what it shares with neighbours that may fail together with it; racks of two data centres are different
  *     ones, also if they have the same name
@@ -19,8 +19,9 @@ public record RingMember(NodeId node, double weight, String dataCenter, String r
     public static final double WEIGHT_DEFAULT = 1.0;
 
     public RingMember {
-        if (!(weight > 0) || Double.isInfinite(weight)) {
-            throw new IllegalArgumentException("weight " + weight + " of member " + node + " must be positive");
+        if (!(weight >= 0) || Double.isInfinite(weight)) {
+            throw new IllegalArgumentException(
+                    "weight " + weight + " of member " + node + " must be positive, or 0 for a witness");
         }
         if (dataCenter.isEmpty() || rack.isEmpty()) {
             throw new IllegalArgumentException(
@@ -32,6 +33,11 @@ public record RingMember(NodeId node, double weight, String dataCenter, String r
     /** A member of the usual weight, where there is one data centre with one rack. */
     public static RingMember of(NodeId node, List<Token> tokens) {
         return new RingMember(node, WEIGHT_DEFAULT, DATA_CENTER_DEFAULT, RACK_DEFAULT, tokens);
+    }
+
+    /** Whether it votes about the ring, and holds no keys. */
+    public boolean isWitness() {
+        return weight == 0;
     }
 
     public RingMember withTokens(List<Token> others) {

@@ -11,6 +11,7 @@ import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -86,6 +87,7 @@ public final class RingState {
     private final Replication replication;
     private final SortedMap<NodeId, Seat> seats;
     private final long successorLineage;
+    private final Attendance attendance;
 
     /**
      * A state of a ring that stands.
@@ -100,7 +102,7 @@ public final class RingState {
             long changeNumber,
             Replication replication,
             Collection<Seat> seats) {
-        this(epoch, foundedMicros, phase, changeNumber, replication, seats, 0);
+        this(epoch, foundedMicros, phase, changeNumber, replication, seats, 0, Attendance.UNSTATED);
         Invariants.check(phase != Phase.DISSOLVED, "a ring is dissolved into another one");
     }
 
@@ -111,7 +113,8 @@ public final class RingState {
             long changeNumber,
             Replication replication,
             Collection<Seat> seats,
-            long successorLineage) {
+            long successorLineage,
+            Attendance attendance) {
         Invariants.check(epoch.number() > 0, "a state of the ring has a number above 0");
         this.epoch = epoch;
         this.foundedMicros = foundedMicros;
@@ -122,12 +125,21 @@ public final class RingState {
         seats.forEach(seat -> sorted.put(seat.member().node(), seat));
         this.seats = Collections.unmodifiableSortedMap(sorted);
         this.successorLineage = successorLineage;
+        this.attendance = attendance;
     }
 
     /** The last state of a ring that gave way to another one. */
     public static RingState dissolved(
             RingEpoch epoch, long foundedMicros, Replication replication, long successorLineage) {
-        return new RingState(epoch, foundedMicros, Phase.DISSOLVED, 0, replication, List.of(), successorLineage);
+        return new RingState(
+                epoch,
+                foundedMicros,
+                Phase.DISSOLVED,
+                0,
+                replication,
+                List.of(),
+                successorLineage,
+                Attendance.UNSTATED);
     }
 
     /** The first state of a ring, in which its founder waits for others. */
@@ -201,12 +213,62 @@ public final class RingState {
         return phase == Phase.STREAMING || phase == Phase.SWITCHED;
     }
 
-    /** Those who decide about the next state, by a majority: members that are not about to leave. */
-    public List<NodeId> voters() {
+    public Attendance attendance() {
+        return attendance;
+    }
+
+    /** The same state with another attendance. */
+    public RingState with(Attendance other) {
+        return new RingState(
+                epoch, foundedMicros, phase, changeNumber, replication, seats.values(), successorLineage, other);
+    }
+
+    /** The next state, which differs in who counts. */
+    public RingState attended(Attendance other) {
+        Invariants.check(phase == Phase.STEADY, "who counts does not change while partitions move");
+        return next(phase, changeNumber, seats.values()).with(other);
+    }
+
+    /** The members that hold keys and are not about to join or leave, away or not. */
+    public List<NodeId> holders() {
+        return staying(member -> !member.isWitness());
+    }
+
+    public List<NodeId> witnesses() {
+        return staying(RingMember::isWitness);
+    }
+
+    private List<NodeId> staying(Predicate<RingMember> condition) {
         return seats.values().stream()
-                .filter(seat -> seat.standing() == Standing.MEMBER)
+                .filter(seat -> seat.standing() == Standing.MEMBER && condition.test(seat.member()))
                 .map(seat -> seat.member().node())
                 .toList();
+    }
+
+    /** Whether the ring is steady, and two members hold all keys. */
+    public boolean isPair() {
+        if (phase != Phase.STEADY) {
+            return false;
+        }
+        List<RingMember> two = seats.values().stream()
+                .map(Seat::member)
+                .filter(member -> !member.isWitness())
+                .limit(3)
+                .toList();
+        if (two.size() != 2) {
+            return false;
+        }
+        int copies = replication.groupOf(two.get(0)).equals(replication.groupOf(two.get(1))) ? 2 : 1;
+        return two.stream().allMatch(member -> replication.factorFor(member) >= copies);
+    }
+
+    /**
+     * Those who decide about the next state, by a majority: members that are neither away nor about to leave. Witnesses
+     * vote only beside an even number of these. Beside an odd number they would be one more that can fail.
+     */
+    public List<NodeId> voters() {
+        List<NodeId> present = staying(member -> !member.isWitness() && !attendance.misses(member.node()));
+        return present.size() % 2 == 1 ? present : staying(member -> !attendance.misses(member.node()));
     }
 
     /** The ring before the change that is under way, or the ring if none is. */
@@ -240,11 +302,12 @@ public final class RingState {
     public RingState formed(Collection<RingMember> members) {
         Invariants.check(phase == Phase.FORMING, "only a ring that is forming is formed");
         return next(
-                Phase.STEADY,
-                changeNumber,
-                members.stream()
-                        .map(member -> new Seat(member, Standing.MEMBER))
-                        .toList());
+                        Phase.STEADY,
+                        changeNumber,
+                        members.stream()
+                                .map(member -> new Seat(member, Standing.MEMBER))
+                                .toList())
+                .with(Attendance.FOUNDED);
     }
 
     /**
@@ -253,7 +316,7 @@ public final class RingState {
      * @param removed those who leave and are not waited for
      */
     public RingState changing(Collection<RingMember> joining, Collection<NodeId> leaving, Collection<NodeId> removed) {
-        Invariants.check(phase == Phase.STEADY, "one change at a time");
+        Invariants.check(phase == Phase.STEADY && attendance.next() == null, "one change at a time");
         List<Seat> changed = new ArrayList<>();
         for (Seat seat : seats.values()) {
             NodeId node = seat.member().node();
@@ -276,7 +339,10 @@ public final class RingState {
     /** The end of a change. */
     public RingState finished() {
         Invariants.check(phase == Phase.SWITCHED, "a change ends after it was switched");
-        return next(Phase.STEADY, changeNumber, seated(nextMembers()));
+        RingState steady = next(Phase.STEADY, changeNumber, seated(nextMembers()));
+        long holdersBefore =
+                oldMembers().stream().filter(member -> !member.isWitness()).count();
+        return steady.with(attendance.among(steady.seats.keySet(), (int) holdersBefore));
     }
 
     /** A change that leads nowhere: the ring is as it was before. */
@@ -302,7 +368,7 @@ public final class RingState {
 
     private RingState next(Phase newPhase, long newChangeNumber, Collection<Seat> newSeats) {
         RingEpoch next = new RingEpoch(epoch.lineage(), epoch.number() + 1);
-        return new RingState(next, foundedMicros, newPhase, newChangeNumber, replication, newSeats);
+        return new RingState(next, foundedMicros, newPhase, newChangeNumber, replication, newSeats, 0, attendance);
     }
 
     @Override

@@ -157,6 +157,11 @@ public final class StorageEngine implements AutoCloseable {
         return generation;
     }
 
+    /** The generation of the opening before this one. */
+    public long generationBefore() {
+        return opening.generationBefore;
+    }
+
     /** How much may be written at once without outrunning a flush. */
     public long memtableBytes() {
         return config.memtableBytes();
@@ -562,6 +567,14 @@ public final class StorageEngine implements AutoCloseable {
             flusher.flushWaiting();
         }
         syncer.syncNow();
+    }
+
+    /**
+     * The lowest stamp of all that was written since this was last called, or since the opening; {@link Long#MAX_VALUE}
+     * if nothing was. Hints and repair write old stamps, so the clock cannot tell that.
+     */
+    public long takeOldestWrittenMicros() {
+        return exclusively(writes::takeOldestWrittenMicros);
     }
 
     /** Where the log of earlier openings ended. */

@@ -67,6 +67,8 @@ final class StorageOpening {
     final CommitLog log;
     /** Where the log of earlier openings ended. */
     final long recoveredLogPosition;
+    /** That of the opening before this one. */
+    long generationBefore;
 
     /** Whether what was recovered from the log should soon be in SSTables. */
     final boolean flushAdvised;
@@ -161,6 +163,7 @@ final class StorageOpening {
                     + ": the number is fixed for ever; open it with " + stored);
         }
         long nowSeconds = TimeUnit.MICROSECONDS.toSeconds(clock.wallMicros());
+        generationBefore = state.generation();
         return Manifest.start(files, config.directory(), state, number, nowSeconds);
     }
 

@@ -48,6 +48,8 @@ final class WritePath {
     private final ThreadLocal<LogFrame> frames;
     /** The segment that the last write went to. Guarded by the append lock. */
     private int lastSegmentId;
+    /** See {@link StorageEngine#takeOldestWrittenMicros}. Guarded by the append lock. */
+    private long oldestWrittenMicros = Long.MAX_VALUE;
     /** Set under the append lock when memtables are set aside; who takes it back begins a flush. */
     private volatile boolean flushDue;
 
@@ -207,6 +209,7 @@ final class WritePath {
     private Applied apply(MapStore map, LogFrame frame, Mutation mutation) {
 
         map.prepare(mutation.key(), mutation.cell());
+        noteStamp(mutation);
         Applied failed = append(frame, sizeBytes(mutation));
         if (failed != null) {
             return failed;
@@ -227,12 +230,25 @@ final class WritePath {
         long position = log.endPosition();
         for (int i = 0; i < batch.size(); i++) {
             Mutation mutation = batch.get(i);
+            noteStamp(mutation);
             map.put(mutation.key(), mutation.cell(), position);
             clearings.written(mutation.map(), mutation.key(), mutation.cell());
         }
         // Not between two of them: what is set aside has all of the log up to its end, and a frame has one end.
         setAside();
         return Applied.CLEAN;
+    }
+
+    private void noteStamp(Mutation mutation) {
+        oldestWrittenMicros =
+                Math.min(oldestWrittenMicros, mutation.cell().version().timestampMicros());
+    }
+
+    /** The caller holds the append lock. */
+    long takeOldestWrittenMicros() {
+        long taken = oldestWrittenMicros;
+        oldestWrittenMicros = Long.MAX_VALUE;
+        return taken;
     }
 
     /** Why nothing is taken; null if it is. The caller holds the append lock. */

@@ -15,7 +15,7 @@ import java.util.concurrent.TimeUnit;
  * <p>version (1), verb (1), kind (1), correlation (8), time left in microseconds or 0 for no deadline (8).
  */
 final class FrameHeader {
-    static final int VERSION = 3;
+    static final int VERSION = 4;
     /** Of the frames by which members find out whether they share a version: it never changes. */
     static final int HELLO_VERSION = 1;
 

@@ -7,6 +7,7 @@ import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
+import io.kvmesh.ring.Attendance;
 import io.kvmesh.ring.Replication;
 import io.kvmesh.ring.RingMember;
 import io.kvmesh.ring.RingState;
@@ -30,7 +31,7 @@ import org.junit.jupiter.api.Test;
  * {@code -Dkvmesh.golden.write=true}, and keep the old ones as well once they were released.
  */
 class RingCodecTest {
-    private static final Path GOLDEN = Path.of("src/test/resources/formats/ring-v1.txt");
+    private static final Path GOLDEN = Path.of("src/test/resources/formats/ring-v2.txt");
     private static final PeerId ANN = new PeerId(new NodeId(0x0123456789ABCDEFL), 3);
     private static final PeerId BOB = new PeerId(new NodeId(0xFEDCBA9876543210L), 1_700_000_000_000L);
 
@@ -46,6 +47,8 @@ class RingCodecTest {
             .changing(List.of(member(BOB, "west", "r2", 2, 3, 4)), List.of(new NodeId(9)), List.of(ANN.node()));
     private static final RingState DISSOLVED =
             CHANGING.dissolvedInto(RingState.forming(0x66, 5, Replication.of(3), member(ANN, "east", "r1", 1)));
+    private static final RingState RETURNING = CHANGING.cancelled()
+            .attended(new Attendance(new TreeMap<>(Map.of(ANN.node(), 4L)), new TreeMap<>(), 17, true, false));
     private static final RingMessage PROMISE = new RingMessage(
             RingMessage.Kind.PROMISE, CHANGING.epoch(), new Ballot(4, ANN), new Ballot(2, BOB), CHANGING);
     private static final RingMessage ASK = RingMessage.ask(new RingEpoch(0x77, 12));
@@ -55,6 +58,7 @@ class RingCodecTest {
         assertSame(RingCodec.decodeState(RingCodec.encode(FORMING)), FORMING);
         assertSame(RingCodec.decodeState(RingCodec.encode(CHANGING)), CHANGING);
         assertSame(RingCodec.decodeState(RingCodec.encode(DISSOLVED)), DISSOLVED);
+        assertSame(RingCodec.decodeState(RingCodec.encode(RETURNING)), RETURNING);
         RingMessage promise = RingCodec.decodeMessage(new ByteReader(RingCodec.encode(PROMISE)));
         assertThat(promise.kind()).isEqualTo(PROMISE.kind());
         assertThat(promise.ballot()).isEqualTo(PROMISE.ballot());
@@ -65,13 +69,38 @@ class RingCodecTest {
     }
 
     @Test
-    void storedStatesOfFormatOneAreStillReadAndWritten() throws IOException {
+    void statesOfFormatOneAreReadAsRingsThatDoNotGoOnAlone() throws IOException {
+        Map<String, byte[]> stored = Files.readAllLines(GOLDEN.resolveSibling("ring-v1.txt")).stream()
+                .map(line -> line.split(" "))
+                .collect(
+                        Collectors.toMap(line -> line[0], line -> HexFormat.of().parseHex(line[1])));
+
+        assertSame(
+                RingCodec.decodeState(Objects.requireNonNull(stored.get("changing"))),
+                CHANGING.with(Attendance.UNSTATED));
+        assertSame(RingCodec.decodeState(Objects.requireNonNull(stored.get("dissolved"))), DISSOLVED);
+        assertSame(
+                Objects.requireNonNull(
+                        RingCodec.decodeMessage(new ByteReader(Objects.requireNonNull(stored.get("promise"))))
+                                .state()),
+                CHANGING.with(Attendance.UNSTATED));
+    }
+
+    @Test
+    void storedStatesAreStillReadAndWritten() throws IOException {
         TreeMap<String, byte[]> written = new TreeMap<>(Map.of(
-                "forming", RingCodec.encode(FORMING),
-                "changing", RingCodec.encode(CHANGING),
-                "dissolved", RingCodec.encode(DISSOLVED),
-                "promise", RingCodec.encode(PROMISE),
-                "ask", RingCodec.encode(ASK)));
+                "forming",
+                RingCodec.encode(FORMING),
+                "changing",
+                RingCodec.encode(CHANGING),
+                "dissolved",
+                RingCodec.encode(DISSOLVED),
+                "promise",
+                RingCodec.encode(PROMISE),
+                "returning",
+                RingCodec.encode(RETURNING),
+                "ask",
+                RingCodec.encode(ASK)));
         HexFormat hex = HexFormat.of();
         if (Boolean.getBoolean("kvmesh.golden.write")) {
             Files.write(
@@ -131,11 +160,11 @@ class RingCodecTest {
     @Test
     void aLaterFormatIsRefusedByItsNumber() {
         byte[] bytes = RingCodec.encode(FORMING);
-        bytes[0] = 2;
+        bytes[0] = 3;
 
         assertThatThrownBy(() -> RingCodec.decodeState(bytes))
                 .isInstanceOf(MalformedBytesException.class)
-                .hasMessage("ring format 2 is not known, this member speaks 1");
+                .hasMessage("ring format 3 is not known, this member speaks 2");
     }
 
     @Test
@@ -155,6 +184,7 @@ class RingCodecTest {
     }
 
     private static void assertSame(RingState read, RingState expected) {
+        assertThat(read.attendance()).isEqualTo(expected.attendance());
         assertThat(read.epoch()).isEqualTo(expected.epoch());
         assertThat(read.foundedMicros()).isEqualTo(expected.foundedMicros());
         assertThat(read.phase()).isEqualTo(expected.phase());

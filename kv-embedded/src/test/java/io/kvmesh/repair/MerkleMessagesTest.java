@@ -152,7 +152,7 @@ class MerkleMessagesTest {
 
     @Test
     void unreasonableMessagesAreRefused() {
-        assertRefused(() -> MerkleMessages.readKind(hex("0b")), "unknown kind 11");
+        assertRefused(() -> MerkleMessages.readKind(hex("0e")), "unknown kind 14");
         assertRefused(() -> readRefusal(hex("02")), "status UNKNOWN_MAP of a comparison");
         assertRefused(() -> MerkleMessages.readLevels(hex("05")), "5 levels is over the limit of 4");
         assertRefused(() -> MerkleMessages.readNodes(hex("0000"), 1), "the children of 0 nodes");

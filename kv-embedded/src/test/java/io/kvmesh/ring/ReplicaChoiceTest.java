@@ -117,8 +117,8 @@ class ReplicaChoiceTest {
 
     @Test
     void refusesMembersWithoutAPlaceOrWeight() {
-        assertThatThrownBy(() -> new RingMember(new NodeId(1), 0, "dc1", "a", List.of()))
-                .hasMessageContaining("weight 0.0");
+        assertThatThrownBy(() -> new RingMember(new NodeId(1), -1, "dc1", "a", List.of()))
+                .hasMessageContaining("weight -1.0");
         assertThatThrownBy(() -> new RingMember(new NodeId(1), Double.NaN, "dc1", "a", List.of()))
                 .hasMessageContaining("weight NaN");
         assertThatThrownBy(() -> new RingMember(new NodeId(1), 1, "", "a", List.of()))

@@ -124,7 +124,7 @@ final class GoldenFramesTest {
 
     private static Map<String, byte[]> stored() throws IOException {
         Map<String, byte[]> frames = new LinkedHashMap<>();
-        try (InputStream in = Objects.requireNonNull(GoldenFramesTest.class.getResourceAsStream("frames-v3.txt"))) {
+        try (InputStream in = Objects.requireNonNull(GoldenFramesTest.class.getResourceAsStream("frames-v4.txt"))) {
             new String(in.readAllBytes(), StandardCharsets.UTF_8)
                     .lines()
                     .filter(line -> !line.startsWith("#") && !line.isBlank())

@@ -82,11 +82,11 @@ class HealthStoriesTest {
 
     @Test
     void fewerMembersThanCopiesAreTooFew() {
-        start(2, 3, 3);
+        start(3, 4, 3);
         cluster.settle();
         assertThat(admin(0).ring().underReplicated()).isEqualTo(PARTITIONS);
         assertThat(admin(0).health())
-                .hasToString("DEGRADED: keys are stored 2 times instead of 3, since the ring has no more members");
+                .hasToString("DEGRADED: keys are stored 3 times instead of 4, since the ring has no more members");
         assertThat(admin(0).isSafe()).isFalse();
     }
 

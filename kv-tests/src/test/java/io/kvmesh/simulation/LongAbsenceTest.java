@@ -7,6 +7,7 @@ import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.KvMap;
 import io.kvmesh.api.UnavailableException;
 import io.kvmesh.testkit.SimCluster;
+import io.kvmesh.testkit.SimMember;
 import java.time.Duration;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -140,7 +141,7 @@ class LongAbsenceTest {
     void aMemberThatFindsNobodyWaitsAndStillCountsAsAwayAfterARestart() {
         start(8);
         deleteEveryOther();
-        cluster.stop();
+        cluster.running().forEach(SimMember::kill);
         cluster.runFor(LONG);
         cluster.member(2).start();
         cluster.runFor(LIMIT);

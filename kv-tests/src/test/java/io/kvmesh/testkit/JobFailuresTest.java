@@ -30,6 +30,7 @@ class JobFailuresTest {
 
     private static final List<String> JOBS = List.of(
             "acknowledging stalled writes",
+            "briefing other members",
             "building trees for other members",
             "comparing clocks",
             "comparing replicas",

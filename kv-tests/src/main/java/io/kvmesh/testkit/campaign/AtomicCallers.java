@@ -2,6 +2,7 @@ package io.kvmesh.testkit.campaign;
 
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.KvMap;
+import io.kvmesh.api.MapSpec;
 import io.kvmesh.runtime.RandomSource;
 import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.SimMember;
@@ -37,6 +38,8 @@ import org.jspecify.annotations.Nullable;
 final class AtomicCallers {
     static final String MAP = "atomic";
 
+    private static final MapSpec<String, String> SPEC =
+            MapSpec.of(MAP, String.class, String.class).atomic();
     private static final int KEYS = 2;
     private static final int CALLERS = 3;
     private static final int RACERS = 8;
@@ -212,8 +215,7 @@ final class AtomicCallers {
                     new Attempt(member.index(), method.name(), cluster.loop().nowNanos(), timeToLive);
             attempts.computeIfAbsent(key, absent -> new ArrayList<>()).add(attempt);
             try {
-                KvMap<String, String> map =
-                        member.store().map(MAP, String.class, String.class).withTimeToLive(timeToLive);
+                KvMap<String, String> map = member.store().map(SPEC).withTimeToLive(timeToLive);
                 attempt.became(call(map, key, method, attempt));
                 attempt.returnNanos = cluster.loop().nowNanos();
                 attempt.end = "";
@@ -245,7 +247,7 @@ final class AtomicCallers {
         Attempt clearing = new Attempt(member.index(), "CLEAR", cluster.loop().nowNanos(), Duration.ZERO);
         clearings.add(clearing);
         try {
-            KvMap<String, String> map = member.store().map(MAP, String.class, String.class);
+            KvMap<String, String> map = member.store().map(SPEC);
             Map<String, String> fillers = new TreeMap<>();
             for (int i = 0; i < Math.min(FILLERS, member.config().partitions() + 1); i++) {
                 fillers.put("f" + i, "");

@@ -7,6 +7,7 @@ import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.SimMember;
 import io.kvmesh.testkit.history.History;
 import io.kvmesh.testkit.history.Operation;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
@@ -42,8 +43,14 @@ final class KnownRings {
 
     /** Notes who has the key of a call, as the called member sees it, which has opened the map. */
     void lookForReplicas(History history, Operation operation, SimMember member) {
-        int holders = lookForReplicas(member, operation.key());
-        history.goesTo(operation, holders, strayNanos(member, operation.key()));
+        lookForReplicas(member, operation.key());
+        history.goesTo(operation, counting(member, operation.key()), strayNanos(member, operation.key()));
+    }
+
+    /** How many replicas of a key count for its quorums, as a member sees it. */
+    private static int counting(SimMember member, String key) {
+        List<String> holders = new ArrayList<>(member.store().admin().replicasOf(Callers.MAP, key));
+        return holders.removeAll(member.store().admin().away()) ? Math.max(1, holders.size()) : holders.size();
     }
 
     /** Notes who holds a key by now, as a member sees it that has opened the map, and returns how many these are. */

@@ -79,6 +79,9 @@ record RunSettings(
         if (scenario.equals(Scenario.ERRANDS)) {
             return drawn.withErrands(random);
         }
+        if (scenario.equals(Scenario.PAIR)) {
+            return drawn.withShifts(random);
+        }
         if (scenario.races()) {
             return drawn.withRaces(random, scenario);
         }
@@ -113,6 +116,36 @@ record RunSettings(
                 Duration.ofHours(1),
                 slowness,
                 new Upkeep(random.chance(0.5), Duration.ZERO, 256L << 10 << random.nextInt(6)));
+    }
+
+    /** Mostly two or three members, each of which holds everything. */
+    private RunSettings withShifts(RandomSource random) {
+        return new RunSettings(
+                random.chance(0.03) ? 1 : random.chance(0.45) ? 2 : 3,
+                3,
+                1 << random.nextInt(5),
+                vnodes,
+                Math.max(memtableBytes, MEMTABLE_BYTES_REPAIRED_MAX),
+                logSegmentBytes,
+                blockBytes,
+                blockCacheBytes,
+                Math.min(valueBytesMax, VALUE_BYTES_REPAIRED_MAX),
+                durability,
+                syncInterval,
+                operationTimeout,
+                gossipInterval,
+                List.of(ConsistencyLevel.QUORUM),
+                KEYS_REPAIRED_FACTOR * keys,
+                callers,
+                thinkTime,
+                readShare,
+                deleteShare,
+                Duration.ZERO,
+                syncTime,
+                compaction,
+                Duration.ofHours(1),
+                slowness,
+                new Upkeep(random.chance(0.5), Duration.ZERO, upkeep.streamBytesPerSecond()));
     }
 
     /** A small ring with three copies, and little else to do than the races. */
@@ -292,6 +325,7 @@ record RunSettings(
                 .valueBytesMax(valueBytesMax)
                 .memtableBytes(memtableBytes)
                 .gcGrace(gcGrace)
+                .goOnAloneAfter(Duration.ZERO)
                 .logSegmentBytes(logSegmentBytes)
                 .blockBytes(blockBytes)
                 .blockCacheBytes(blockCacheBytes)

@@ -93,14 +93,19 @@ record Scenario(
     static final Scenario ERRANDS =
             of("errands", "large maps; rolling restarts, restores, older copies, a second ring");
 
+    /** Its faults are those of {@link Shifts}, and of no plan. */
+    static final Scenario PAIR =
+            of("pair", "one to three members, or two and a witness: closes, crashes, cuts, restarts");
+
     private static final List<Scenario> RACES = List.of(ATOMIC, ATOMIC_POWER, ATOMIC_MEMBERS, ATOMIC_REPAIR);
     private static final List<Scenario> WITHOUT_REPAIRS =
             List.of(CALM, NETWORK, PROCESSES, POWER, VOTES, DISKS, LOSSES, CLOCKS, EVERYTHING, TABLES, MEMBERS);
-    private static final List<Scenario> ALL = Stream.of(WITHOUT_REPAIRS, List.of(REPAIR, ERRANDS), RACES)
+    private static final List<Scenario> ALL = Stream.of(WITHOUT_REPAIRS, List.of(REPAIR, ERRANDS, PAIR), RACES)
             .flatMap(List::stream)
             .toList();
     private static final double RACES_SHARE = 0.2;
     private static final double ERRANDS_SHARE = 0.04;
+    private static final double PAIR_SHARE = 0.08;
     private static final double REPAIRS_SHARE = 0.1;
 
     private static Scenario of(String name, String description, Group... groups) {
@@ -139,6 +144,6 @@ record Scenario(
         }
         return random.chance(RACES_SHARE)
                 ? RACES.get(random.nextInt(RACES.size()))
-                : random.chance(ERRANDS_SHARE) ? ERRANDS : drawn;
+                : random.chance(ERRANDS_SHARE) ? ERRANDS : random.chance(PAIR_SHARE) ? PAIR : drawn;
     }
 }

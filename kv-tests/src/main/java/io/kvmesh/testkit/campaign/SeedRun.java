@@ -59,6 +59,7 @@ final class SeedRun {
     private final SimCluster cluster;
     private final RandomSource random;
     private final ErrorLog errorLog;
+    private final Shifts.@Nullable Crew crew;
     private final List<Violation> brokenPromises = new ArrayList<>();
     private final Set<Integer> newcomers = new TreeSet<>();
     private final Set<Integer> avoided = new TreeSet<>();
@@ -75,6 +76,7 @@ final class SeedRun {
         FaultPlan whole = FaultPlan.draw(scenario, settings, drawn.split());
         plan = kept == null ? whole : whole.keep(kept);
         random = drawn.split();
+        crew = scenario.equals(Scenario.PAIR) ? Shifts.Crew.draw(settings, drawn.split()) : null;
         cluster = SimCluster.of(settings.members())
                 .configure(settings::applyTo)
                 .configureEach(this::configure)
@@ -83,6 +85,9 @@ final class SeedRun {
     }
 
     private KvConfig.Builder configure(int index, KvConfig.Builder builder) {
+        if (crew != null) {
+            return crew.applyTo(index, builder);
+        }
         if (hasErrands()) {
             return builder.rack("rack-" + index % Errands.RACKS);
         }
@@ -137,7 +142,9 @@ final class SeedRun {
             for (Checker checker : Checker.all()) {
                 violations.addAll(checker.check(evidence));
             }
-            if (!evidence.losses().isAny() && settings.levels().stream().allMatch(ConsistencyLevel::isMajority)) {
+            if (!evidence.losses().isAny()
+                    && !evidence.losses().wasSplit()
+                    && settings.levels().stream().allMatch(ConsistencyLevel::isMajority)) {
                 violations.addAll(new KeysAreLinearizable().check(evidence));
             }
         } catch (SimulationFailure | MemberCrashedError | RuntimeException failure) {
@@ -181,7 +188,8 @@ final class SeedRun {
         cluster.start();
         List<String> keys =
                 IntStream.range(0, settings.keys()).mapToObj(Callers::key).toList();
-        Callers load = new Callers(cluster, settings, plan.changesRing(), avoided, random.split());
+        Callers load =
+                new Callers(cluster, settings, plan.changesRing() || plan.has(FaultKind.STOP), avoided, random.split());
         Nemesis faults = new Nemesis(cluster, settings, plan, newcomers, random.split());
         Repairs repairs =
                 new Repairs(cluster, settings, scenario.races() ? AtomicCallers.MAP : Callers.MAP, random.split());
@@ -190,7 +198,7 @@ final class SeedRun {
         callers = load;
         nemesis = faults;
         MissedWrites hints = new MissedWrites(cluster, plan, settings);
-        if (hints.isPossible() && !hasErrands()) {
+        if (hints.isPossible() && !hasErrands() && crew == null) {
             // Or else what a lost hint would have brought is written once more before anybody looks.
             cluster.loop().after(settings.faultTime().minus(HINTS_ONLY_TIME), load::stop);
         }
@@ -201,6 +209,8 @@ final class SeedRun {
             Errands errands = new Errands(cluster, settings, avoided, random.split());
             brokenPromises.addAll(errands.run(load.history()));
             filledDisk = errands.hasFilledDisk();
+        } else if (crew != null) {
+            brokenPromises.addAll(new Shifts(cluster, crew, faults.losses(), random.split()).run());
         } else {
             faults.rage();
         }
@@ -217,7 +227,7 @@ final class SeedRun {
         if (faults.hurtTables()) {
             awaitRepair(faults, load, keys);
         }
-        if (!hasErrands()) {
+        if (!hasErrands() && crew == null) {
             brokenPromises.addAll(hints.find(load.history(), EndStates.replicasOf(cluster, keys)));
         }
         if (settings.upkeep().repairs()) {

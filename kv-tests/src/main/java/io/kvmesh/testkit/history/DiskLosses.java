@@ -5,6 +5,7 @@ import java.util.Collection;
 import java.util.Comparator;
 import java.util.List;
 import java.util.NavigableSet;
+import java.util.TreeMap;
 import java.util.TreeSet;
 
 /**
@@ -20,6 +21,9 @@ public final class DiskLosses {
     private final NavigableSet<Long> settledNanos = new TreeSet<>();
     /** When the first member died that was then taken out. */
     private long takenOutNanos = Operation.NEVER;
+
+    /** From when until when both members of a pair had writes that the other one lacked. */
+    private final TreeMap<Long, Long> splits = new TreeMap<>();
 
     /** Which copies a loss concerns. */
     public enum Kind {
@@ -77,6 +81,21 @@ public final class DiskLosses {
     /** Whether a member may be out of the ring, or come back to it, at a time or before. */
     boolean wasOneTakenOut(long byNanos) {
         return takenOutNanos <= byNanos;
+    }
+
+    /** Both members of a pair went on alone behind a cut, and had not brought each other their writes, in this time. */
+    public void split(long fromNanos, long untilNanos) {
+        splits.put(fromNanos, untilNanos);
+    }
+
+    public boolean wasSplit() {
+        return !splits.isEmpty();
+    }
+
+    /** Whether a call may have asked only one side of a split. */
+    boolean isInSplit(Operation call) {
+        return splits.headMap(call.returnNanos(), true).values().stream()
+                .anyMatch(untilNanos -> untilNanos >= call.callNanos());
     }
 
     public void damaged(int member, long atNanos) {

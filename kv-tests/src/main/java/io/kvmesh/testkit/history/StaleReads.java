@@ -36,6 +36,9 @@ final class StaleReads {
     /** Stamps count microseconds, and those given within one microsecond run ahead of the clock. */
     private static final long STAMP_SLACK_NANOS = 1_000_000;
 
+    /** After a restart stamps lie up to a second ahead. */
+    private static final long RESTART_SLACK_NANOS = 1_000_000_000;
+
     private final Evidence evidence;
     private final Map<Operation, Operation> sources = new HashMap<>();
 
@@ -140,6 +143,10 @@ final class StaleReads {
      */
     private boolean isExcused(Holding holding, Operation read, List<Operation> operations) {
         Operation knownBy = holding.knownBy();
+        if (evidence.losses().isInSplit(read) && read.member() != knownBy.member()) {
+            // It asked its own side only.
+            return true;
+        }
         if (knownBy.isRead() && mayHaveMissedOne(knownBy)) {
             // It saw that there was nothing newer among those who were there.
             return true;
@@ -211,6 +218,12 @@ final class StaleReads {
             return false;
         }
         long apartNanos = evidence.clockSpreadNanos() + STAMP_SLACK_NANOS;
+        if (evidence.losses().isInSplit(holding.knownBy())
+                && (holding.knownBy().isRead()
+                        || earlier.member() != holding.knownBy().member())) {
+            // Between the sides of a split only the stamps decide.
+            return write != null && write.callNanos() - earlier.returnNanos() > apartNanos + RESTART_SLACK_NANOS;
+        }
         // No write is stamped after its return, whatever came of it, even if it becomes visible later.
         if (write != null && write.callNanos() - earlier.returnNanos() > apartNanos) {
             return true;

@@ -1,0 +1,488 @@
+package io.kvmesh.membership;
+
+import io.kvmesh.api.KvConfig;
+import io.kvmesh.api.MemberState;
+import io.kvmesh.api.StoreException;
+import io.kvmesh.membership.Membership.Owed;
+import io.kvmesh.metadata.NodeStoreException;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.RingEpoch;
+import io.kvmesh.ring.Attendance;
+import io.kvmesh.ring.Ring;
+import io.kvmesh.ring.RingChange;
+import io.kvmesh.ring.RingState;
+import io.kvmesh.runtime.Signal;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.Collection;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Sees to it that members which stop or crash cease to count for quorums, and count again when they are back: see
+ * {@link Attendance}. It says which state of the ring is due; the {@link RingSteward} proposes it. Confined to the
+ * control lane.
+ *
+ * <ol>
+ *   <li>Who counts changes in two states. Under the first, calls need a quorum of those who count before and of those
+ *       who count afterwards, and the former <em>brief</em> the latter: they bring them all that they have. The second
+ *       ends the change, or takes it back.
+ *   <li>A member that is being closed begins such a change if a quorum needs it. Members that are down go with it.
+ *   <li>A member that comes back is briefed once before its change begins, so that the change is short.
+ *   <li>Each member of an even pair has everything. So one state is enough to go on without the other. A witness
+ *       makes the majority for that state after a crash.
+ *   <li>Without a witness the survivor of a pair goes on in {@link Solitude}. If the other member turns out to have
+ *       written nothing alone, it comes back as one that was away. Else both count at once, so that reads find the
+ *       newer value of each key, and brief each other.
+ * </ol>
+ */
+final class RollCall {
+    private static final Logger LOG = LoggerFactory.getLogger(Membership.class);
+    /** By then several pings have gone unanswered. */
+    private static final int MISSING_AFTER_INTERVALS = 3;
+
+    private static final String WAY_OUT =
+            "; start what is missing, or call Admin.goOnAlone() to go on with what this member has";
+
+    private final MembershipSeams seams;
+    private final Roster roster;
+    private final RingRecords records;
+    private final NodeId self;
+    /** Fires when this member may stop; null until it is being closed. */
+    private @Nullable Signal mayStop;
+    /** Whether the other one of a pair was seen in this run, and had nothing then that this member lacks. */
+    private boolean partnerWasEven;
+    /** What was known of the other one of a pair when this member began to be alone. */
+    private @Nullable EndpointState partnerBefore;
+
+    RollCall(MembershipSeams seams, Roster roster, RingRecords records) {
+        this.seams = seams;
+        this.roster = roster;
+        this.records = records;
+        this.self = seams.self().node();
+    }
+
+    /** This member is being closed. The signal fires when there is nothing to wait for any more. */
+    void stop(Signal signal) {
+        mayStop = signal;
+    }
+
+    /**
+     * Goes on alone, since an operator says so.
+     *
+     * @throws StoreException if that is not needed, not possible, or cannot be saved
+     */
+    void goOnAlone() {
+        RingState state = roster.rings().state();
+        if (state == null || !state.isServing() || !state.holders().contains(self)) {
+            throw new StoreException("this member holds no keys of a ring that it could go on with");
+        }
+        List<NodeId> living =
+                countingOthers(state).stream().filter(this::isThere).toList();
+        if (!living.isEmpty()) {
+            throw new StoreException("this member is not alone: it hears " + names(living)
+                    + ". Admin.removeMember takes out members that do not come back.");
+        }
+        Solitude before = roster.solitude();
+        long sinceMicros =
+                before.isAlone() ? before.sinceMicros() : seams.clock().wallMicros();
+        if (!countingOthers(state).isEmpty()
+                && !become(new Solitude(Solitude.Kind.DECIDED, state.epoch(), sinceMicros))) {
+            throw new StoreException("this member cannot save that it goes on alone; see its health");
+        }
+    }
+
+    /** Does what needs no agreement, and tells the others where this member stands. */
+    void look() {
+        RingState state = roster.rings().state();
+        if (state != null && state.isServing()) {
+            lookAtSolitude(state);
+        }
+        Owed owed = owed();
+        AttendanceNote note = new AttendanceNote(
+                seams.listener().isReady(),
+                mayStop != null,
+                roster.solitude().isApart(),
+                owed == null ? RingEpoch.NONE : owed.epoch(),
+                owed == null ? List.of() : owed.members());
+        if (!note.equals(noteOf(self))) {
+            roster.table().tell(EndpointState.ATTENDANCE, note.encode());
+        }
+        String absence = state == null ? "" : describe(state);
+        if (roster.absence(absence) && mayStop == null && absence.endsWith(WAY_OUT)) {
+            LOG.warn("Calls are refused: {}", absence);
+        }
+        if (mayStop != null && !mayStop.isFired() && (state == null || !isWorthWaiting(state))) {
+            mayStop.fire();
+        }
+    }
+
+    /** Null if it is not known yet for the present state. */
+    private @Nullable Owed owed() {
+        Owed owed = seams.listener().owed();
+        return owed != null
+                        && owed.epoch().equals(roster.rings().epoch())
+                        && owed.solitude().equals(roster.solitude())
+                ? owed
+                : null;
+    }
+
+    // Going on alone.
+
+    private void lookAtSolitude(RingState state) {
+        Solitude solitude = roster.solitude();
+        if (solitude.isAlone()) {
+            if (!isPartnerBehind(state)
+                    && countingOthers(state).stream().anyMatch(node -> isMet(node) && isReady(node))) {
+                become(solitude.over());
+            }
+            return;
+        }
+        Owed owed = owed();
+        if (solitude.isApart() && owed != null && owed.members().isEmpty()) {
+            become(Solitude.NONE);
+        }
+        NodeId partner = partner(state);
+        if (partner == null) {
+            return;
+        }
+        EndpointState told = roster.table().state(partner);
+        if (told != null && told.place() != null) {
+            partnerWasEven = !told.ring().epoch().isAfter(state.epoch())
+                    && (!told.attendance().apart() || solitude.isApart());
+        }
+        if (mayAssume(state) && isReady(self) && roster.silentNanos(partner) >= aloneAfterNanos(state)) {
+            partnerBefore = told;
+            become(new Solitude(
+                    Solitude.Kind.ASSUMED, state.epoch(), seams.clock().wallMicros()));
+        }
+    }
+
+    private boolean mayAssume(RingState state) {
+        return state.witnesses().isEmpty() && partnerWasEven && aloneAfterNanos(state) > 0;
+    }
+
+    /** 0 for never. */
+    private long aloneAfterNanos(RingState state) {
+        long nanos = seams.config()
+                .goOnAloneAfter()
+                .orElse(state.attendance().goesOnAlone() ? KvConfig.GO_ON_ALONE_AFTER_DEFAULT : Duration.ZERO)
+                .toNanos();
+        return nanos == 0 ? 0 : Math.max(nanos, missingNanos());
+    }
+
+    /** Saved first: after a restart this member must still know that others lack what it has acknowledged. */
+    private boolean become(Solitude next) {
+        try {
+            records.save(next);
+        } catch (NodeStoreException e) {
+            LOG.debug("Whether this member is alone is saved later", e);
+            return false;
+        }
+        if (next.isAlone()) {
+            LOG.warn("This member goes on alone. If another one does so too, the newer value of each key will stand");
+        }
+        roster.solitude(next);
+        return true;
+    }
+
+    /** Whether this member has all that the other one of a pair has acknowledged, as far as that one has told. */
+    private boolean isPartnerBehind(RingState state) {
+        NodeId partner = partner(state);
+        return partner != null
+                && state.attendance().even()
+                && state.attendance().isFull()
+                && !noteOf(partner).apart();
+    }
+
+    /** Whether a member has told of itself since this one is alone. */
+    private boolean isMet(NodeId node) {
+        EndpointState told = roster.table().state(node);
+        EndpointState before = partnerBefore;
+        return isThere(node)
+                && told != null
+                && told.place() != null
+                && (before == null || !before.peer().equals(told.peer()) || before.version() != told.version());
+    }
+
+    // The next state of the ring.
+
+    /** The state that this member proposes in its own cause, whosever turn it is; null for none. */
+    @Nullable
+    RingState ownProposal(RingState state) {
+        NodeId partner = partner(state);
+        if (partner != null && isPartnerBehind(state)) {
+            boolean isLost = !state.witnesses().isEmpty()
+                    && isReady(self)
+                    && (roster.silentNanos(partner) >= missingNanos()
+                            || seams.listener().isSilent(partner));
+            if (isLost || (roster.solitude().isAlone() && isMet(partner))) {
+                return state.attended(
+                        changing(state, List.of(partner), List.of()).finished());
+            }
+        }
+        Attendance without = mayStop == null || mayStop.isFired() ? null : withoutSelf(state);
+        return without == null ? null : state.attended(without);
+    }
+
+    /** The state that makes it certain that this member is alone, if somebody vouches that the others are gone. */
+    @Nullable
+    RingState vouchedProposal(RingState state, Predicate<NodeId> isGone) {
+        if (!roster.solitude().isAlone() || state.phase() != RingState.Phase.STEADY) {
+            return null;
+        }
+        List<NodeId> others = countingOthers(state);
+        return others.stream().allMatch(node -> !isThere(node) && isGone.test(node))
+                ? state.attended(changing(state, others, List.of(self)).finished())
+                : null;
+    }
+
+    /** How the others can go on without this member; null if they need not, or cannot now. */
+    private @Nullable Attendance withoutSelf(RingState state) {
+        if (state.phase() != RingState.Phase.STEADY
+                || state.attendance().next() != null
+                || roster.solitude().isApart()
+                || sparedVotes(state) < 0) {
+            return null;
+        }
+        Ring before = roster.rings().counting();
+        List<NodeId> withAllDown = state.holders().stream()
+                .filter(node -> node.equals(self) || !isStaying(node))
+                .toList();
+        for (List<NodeId> going : List.of(withAllDown, List.of(self))) {
+            Attendance changing = changing(state, going, List.of());
+            Ring after = roster.rings().ring().without(changing.finished().away());
+            boolean helps = isVoteNeeded(state)
+                    || neededIn(before)
+                            .anyMatch(partition -> !after.replicasOf(partition).contains(self));
+            if (helps
+                    && state.holders().stream().anyMatch(node -> !changing.misses(node))
+                    && sparedVotes(state.with(changing)) >= 0
+                    && new RingChange(before, after).hasQuorums(node -> node.equals(self) || isReady(node))) {
+                // At a local level the member in another data centre is not waited for, and may lack the last writes.
+                boolean isOneGroup = !state.replication().isPerDataCenter() || before.isInOneDataCenter();
+                return state.isPair() && changing.even() && isOneGroup ? changing.finished() : changing;
+            }
+        }
+        return null;
+    }
+
+    /** Whether no majority would be left to let the next member stop. */
+    private boolean isVoteNeeded(RingState state) {
+        return state.holders().contains(self) && state.voters().contains(self) && sparedVotes(state) == 0;
+    }
+
+    /** How many more voters are there than a majority takes. */
+    private long sparedVotes(RingState state) {
+        List<NodeId> voters = state.voters();
+        return voters.stream()
+                        .filter(node -> node.equals(self) || isStaying(node))
+                        .count()
+                - (voters.size() / 2 + 1);
+    }
+
+    /** The partitions that lose a quorum when this member stops. */
+    private IntStream neededIn(Ring ring) {
+        return IntStream.range(0, ring.partitions())
+                .filter(partition -> ring.needs(self, partition, node -> node.equals(self) || isStaying(node)));
+    }
+
+    /** Whether others need this member, which is being closed, and may soon be able to do without it. */
+    private boolean isWorthWaiting(RingState state) {
+        Ring other = roster.rings().otherCounting();
+        boolean isNeeded = isVoteNeeded(state)
+                || neededIn(roster.rings().counting()).findAny().isPresent()
+                || (other != null && neededIn(other).findAny().isPresent());
+        List<NodeId> staying = state.seats().keySet().stream()
+                .filter(node -> isStaying(node) && !state.witnesses().contains(node))
+                .toList();
+        if (!isNeeded || staying.isEmpty() || state.replication().total() == 1) {
+            return false;
+        }
+        return other != null
+                || (!state.attendance().misses(self)
+                        && (roster.solitude().isApart()
+                                || staying.stream()
+                                        .anyMatch(node -> !isReady(node)
+                                                || state.attendance().misses(node))
+                                || withoutSelf(state) != null));
+    }
+
+    /**
+     * The state that the member proposes whose turn it is, in a ring that is steady; null for none.
+     *
+     * @param isOverdue whether the present state has lasted for so long that a change is given up
+     */
+    @Nullable
+    RingState nextProposal(RingState state, boolean isOverdue) {
+        Attendance attendance = state.attendance();
+        if (attendance.next() != null) {
+            boolean allCome = attendance.away().keySet().stream()
+                    .allMatch(node -> attendance.finished().misses(node) || isReady(node));
+            if (isOverdue || !allCome || !isPossible(state, attendance)) {
+                return state.attended(attendance.cancelled());
+            }
+            return haveBriefed(state, this::isThere) ? state.attended(attendance.finished()) : null;
+        }
+        for (NodeId back : attendance.away().keySet()) {
+            Attendance changing = changing(state, List.of(), List.of(back));
+            if (isReady(back) && haveBriefed(state, back::equals) && isPossible(state, changing)) {
+                return state.attended(changing);
+            }
+        }
+        boolean isUneven = attendance.isFull() && !attendance.even() && state.isPair();
+        return isUneven && state.holders().stream().allMatch(this::isReady) && haveBriefed(state, this::isThere)
+                ? state.attended(changing(state, List.of(), List.of()))
+                : null;
+    }
+
+    private Attendance changing(RingState state, List<NodeId> going, List<NodeId> coming) {
+        return state.attendance()
+                .changing(
+                        going, coming, state.epoch().number() + 1, seams.clock().wallMicros());
+    }
+
+    private boolean isPossible(RingState state, Attendance changing) {
+        Ring after = roster.rings().ring().without(changing.finished().away());
+        return state.isPair()
+                ? state.holders().stream().allMatch(this::isThere)
+                : new RingChange(roster.rings().counting(), after).hasQuorums(this::isThere);
+    }
+
+    /** Whether no living member has any of these left to brief under this state. */
+    private boolean haveBriefed(RingState state, Predicate<NodeId> targets) {
+        return state.holders().stream()
+                .filter(this::isThere)
+                .map(this::noteOf)
+                .allMatch(note -> hasBriefed(note, state, targets));
+    }
+
+    private static boolean hasBriefed(AttendanceNote note, RingState state, Predicate<NodeId> targets) {
+        return note.epoch().equals(state.epoch()) && note.owed().stream().noneMatch(targets);
+    }
+
+    /** Whether members may join and leave: they must not fetch from one that lacks what another one wrote alone. */
+    boolean allowsMoves(RingState state) {
+        return state.attendance().next() == null
+                && state.holders().stream()
+                        .filter(this::isThere)
+                        .map(this::noteOf)
+                        .allMatch(note -> !note.apart() || hasBriefed(note, state, this::isThere));
+    }
+
+    // What people are told.
+
+    private String describe(RingState state) {
+        Solitude solitude = roster.solitude();
+        Attendance attendance = state.attendance();
+        if (solitude.isAlone()) {
+            return "this member stands alone since " + Instant.ofEpochSecond(solitude.sinceMicros() / 1_000_000)
+                    + ", without " + names(countingOthers(state))
+                    + (solitude.kind() == Solitude.Kind.DECIDED
+                            ? ""
+                            : "; atomic maps, locks and counters refuse until both are back, or Admin.goOnAlone()"
+                                    + " or Admin.removeMember says that the other one does not run");
+        }
+        if (attendance.away().containsKey(self)) {
+            List<NodeId> others = countingOthers(state);
+            return others.stream().allMatch(this::isMissing)
+                    ? "this member waits for " + names(others) + ", which went on without it and may have newer values"
+                            + WAY_OUT
+                    : "this member was away, and counts for quorums once it has what it missed from " + names(others);
+        }
+        if (!attendance.away().isEmpty()) {
+            return (countingOthers(state).isEmpty() && state.holders().contains(self)
+                            ? "this member stands alone" + since(attendance)
+                            : "the ring goes on")
+                    + ", as agreed, without " + names(attendance.away().keySet());
+        }
+        NodeId partner = partner(state);
+        if (partner != null && isMissing(partner)) {
+            return "this member waits for " + names(List.of(partner)) + describeWait(state, partner);
+        }
+        if (partner != null && !isReady(partner)) {
+            return names(List.of(partner)) + " could not go on alone now: it starts, stops, or lacks something";
+        }
+        boolean isUneven = solitude.isApart() || (partner != null && !isPartnerBehind(state));
+        return isUneven || !attendance.isFull() ? "members are bringing each other what they lack" : "";
+    }
+
+    private static String since(Attendance attendance) {
+        return " since " + Instant.ofEpochSecond(attendance.sinceMicros() / 1_000_000);
+    }
+
+    private String describeWait(RingState state, NodeId partner) {
+        if (!state.witnesses().isEmpty()) {
+            return isPartnerBehind(state)
+                    ? ", or for the vote of the witness, " + names(state.witnesses())
+                    : ", which may have newer values" + WAY_OUT;
+        }
+        if (aloneAfterNanos(state) == 0) {
+            return ", since goOnAloneAfter is zero or not set for this ring" + WAY_OUT;
+        }
+        if (!partnerWasEven) {
+            return ", which may have gone on without it, so that goOnAloneAfter does not apply" + WAY_OUT;
+        }
+        long leftSeconds =
+                1 + TimeUnit.NANOSECONDS.toSeconds(Math.max(0, aloneAfterNanos(state) - roster.silentNanos(partner)));
+        return ", and goes on alone in " + leftSeconds + " s (goOnAloneAfter)";
+    }
+
+    private String names(Collection<NodeId> nodes) {
+        return nodes.stream()
+                .map(node -> {
+                    EndpointState told = roster.table().state(node);
+                    return "member " + node + (told == null ? "" : " at " + told.address());
+                })
+                .collect(Collectors.joining(" and "));
+    }
+
+    // Who is there.
+
+    /** The other member of a pair in which both count; else null. */
+    private @Nullable NodeId partner(RingState state) {
+        return state.isPair()
+                        && state.attendance().away().isEmpty()
+                        && !state.attendance().misses(self)
+                        && state.holders().contains(self)
+                ? countingOthers(state).get(0)
+                : null;
+    }
+
+    private List<NodeId> countingOthers(RingState state) {
+        return state.holders().stream()
+                .filter(node -> !node.equals(self) && !state.attendance().away().containsKey(node))
+                .toList();
+    }
+
+    private boolean isThere(NodeId node) {
+        return node.equals(self) || (roster.state(node) == MemberState.ALIVE && !isMissing(node));
+    }
+
+    private boolean isMissing(NodeId node) {
+        return roster.silentNanos(node) >= missingNanos();
+    }
+
+    private boolean isStaying(NodeId node) {
+        return isThere(node) && !noteOf(node).stopping();
+    }
+
+    private boolean isReady(NodeId node) {
+        return isStaying(node) && noteOf(node).ready();
+    }
+
+    private long missingNanos() {
+        return MISSING_AFTER_INTERVALS * seams.config().gossipIntervalNanos();
+    }
+
+    private AttendanceNote noteOf(NodeId node) {
+        EndpointState told = roster.table().state(node);
+        return told == null ? AttendanceNote.NONE : told.attendance();
+    }
+}

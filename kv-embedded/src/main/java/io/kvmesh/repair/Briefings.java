@@ -1,0 +1,390 @@
+package io.kvmesh.repair;
+
+import io.kvmesh.api.KvException;
+import io.kvmesh.api.StoreException;
+import io.kvmesh.codec.ByteReader;
+import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.codec.MalformedBytesException;
+import io.kvmesh.membership.ClusterView;
+import io.kvmesh.membership.Membership.Owed;
+import io.kvmesh.metadata.NodeStore;
+import io.kvmesh.metadata.NodeStoreException;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.RingEpoch;
+import io.kvmesh.ring.Ring;
+import io.kvmesh.ring.RingChange;
+import io.kvmesh.ring.RingState;
+import io.kvmesh.runtime.Job;
+import io.kvmesh.transport.PeerId;
+import java.util.Arrays;
+import java.util.BitSet;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BiPredicate;
+import java.util.function.BooleanSupplier;
+import java.util.function.ToLongFunction;
+import java.util.stream.LongStream;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Briefs the members that are to count for quorums beside this one, or in its place. Confined to its job, but for
+ * what the control lane calls.
+ *
+ * <ol>
+ *   <li>For each other member and partition this member knows the lowest stamp that it has stored since it last briefed
+ *       that member. Only cells from there on are compared. That knowledge outlasts a close; after a crash, or when
+ *       partitions have moved, the versions of all keys are compared once.
+ *   <li>A briefing is <em>owed</em> to a member that is away, to those concerned while who counts changes, and to all
+ *       after this member was alone. The ring waits for it. Hints go first, so that nothing is sent twice.
+ *   <li>While a quorum needs this member it briefs the other replicas now and then, at a low pace. So little is left
+ *       when it is closed. Three healthy replicas never brief each other.
+ * </ol>
+ */
+public final class Briefings {
+    private static final Logger LOG = LoggerFactory.getLogger(Briefings.class);
+    private static final String RECORD = "briefed";
+    private static final int VERSION = 1;
+    private static final int PARTITIONS_AT_ONCE = 64;
+    private static final long SEAL_NANOS = TimeUnit.SECONDS.toNanos(1);
+    private static final long RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
+    private static final long HINTS_LOOK_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
+    /** Hints that get no fewer for so long are not waited for. */
+    private static final long HINTS_STUCK_NANOS = TimeUnit.SECONDS.toNanos(3);
+
+    private static final long ROUTINE_NANOS = TimeUnit.SECONDS.toNanos(30);
+    /** A briefing that is not owed rests so many times as long as it works, and so does the job after it. */
+    private static final int RESTS = 4;
+
+    private final RepairSeams seams;
+    private final BooleanSupplier isReady;
+    private final Runnable onNews;
+    private final Job job;
+    /** By member and partition: the other member has all that this one has below the stamp. */
+    private final TreeMap<NodeId, long[]> sinceMicros = new TreeMap<>();
+    /** The last move of partitions before these stamps were found. */
+    private RingEpoch placement = RingEpoch.NONE;
+    /** Briefed under the present state. */
+    private final Set<PeerId> briefed = new HashSet<>();
+
+    private long routineDueNanos;
+    private long restedNanos;
+    private volatile ToLongFunction<NodeId> hintsLeft = node -> 0;
+    /** A slow disk may keep the job at work while the member closes. */
+    private volatile boolean running;
+
+    private volatile @Nullable Owed owed;
+    private volatile @Nullable String obstacle;
+
+    /**
+     * @param isReady whether this member has all that it ever acknowledged
+     * @param onNews run when {@link #owed()} has changed
+     */
+    public Briefings(RepairSeams seams, BooleanSupplier isReady, Runnable onNews) {
+        this.seams = seams;
+        this.isReady = isReady;
+        this.onNews = onNews;
+        this.routineDueNanos = seams.clock().monotonicNanos() + ROUTINE_NANOS;
+        this.job = seams.jobs().add("briefing other members", this::run);
+    }
+
+    /**
+     * Begins, once this member is open.
+     *
+     * @param newHintsLeft has the hints for a member replayed, and tells how many are left
+     */
+    public void start(ToLongFunction<NodeId> newHintsLeft) {
+        hintsLeft = newHintsLeft;
+        job.runSoon();
+    }
+
+    /** To be called for every new view. */
+    public void onView(ClusterView view) {
+        if (mayOwe(view)) {
+            job.runSoon();
+        }
+    }
+
+    public @Nullable Owed owed() {
+        return owed;
+    }
+
+    /** What keeps a briefing that is owed from its end. */
+    public Optional<String> problem() {
+        return Optional.ofNullable(obstacle);
+    }
+
+    private static boolean mayOwe(ClusterView view) {
+        RingState state = view.ringState();
+        return state != null
+                && (!state.attendance().isFull()
+                        || view.solitude().isApart()
+                        || (!state.attendance().even() && state.isPair()));
+    }
+
+    private long run() {
+        running = true;
+        try {
+            return briefAll();
+        } finally {
+            running = false;
+        }
+    }
+
+    private long briefAll() {
+        ClusterView view = seams.view().get();
+        RingState state = view.ringState();
+        if (state == null
+                || state.phase() != RingState.Phase.STEADY
+                || view.solitude().isAlone()) {
+            obstacle = null;
+            return ROUTINE_NANOS;
+        }
+        if (!placement.equals(state.changeEpoch())) {
+            sinceMicros.clear();
+            placement = state.changeEpoch();
+        }
+        if (mayOwe(view) && !briefOwed(view, state)) {
+            return RETRY_NANOS;
+        }
+        obstacle = null;
+        long beganNanos = seams.clock().monotonicNanos();
+        if (beganNanos - routineDueNanos >= 0) {
+            briefRoutinely(view);
+            long nowNanos = seams.clock().monotonicNanos();
+            routineDueNanos = nowNanos + Math.max(ROUTINE_NANOS, RESTS * (nowNanos - beganNanos));
+        }
+        return Math.max(1, routineDueNanos - seams.clock().monotonicNanos());
+    }
+
+    /** Returns whether all were briefed that are alive. */
+    private boolean briefOwed(ClusterView view, RingState state) {
+        Owed before = owed;
+        if (before == null
+                || !before.epoch().equals(view.epoch())
+                || !before.solitude().equals(view.solitude())) {
+            briefed.clear();
+        }
+        SortedMap<NodeId, BitSet> left = owedBy(view, state);
+        left.keySet().removeIf(node -> briefed.contains(runOf(view, node)));
+        tell(view, left.keySet());
+        for (Map.Entry<NodeId, BitSet> each : new TreeMap<>(left).entrySet()) {
+            PeerId target = runOf(view, each.getKey());
+            BooleanSupplier isWanted = () -> isStill(view, target);
+            // A write that was admitted under an older state must not slip in behind the briefing.
+            if (isWanted.getAsBoolean() && seams.replica().fence().olderWritesAreIn()) {
+                try {
+                    if (state.attendance().next() == null) {
+                        awaitHints(target.node(), isWanted);
+                    }
+                    brief(view, target, each.getValue(), isWanted, () -> {});
+                    briefed.add(target);
+                    left.remove(target.node());
+                    tell(view, left.keySet());
+                } catch (KvException e) {
+                    LOG.debug("Member {} is briefed later", target, e);
+                    obstacle = "member " + target.node() + " cannot be brought what it lacks: " + e.getMessage();
+                }
+            }
+        }
+        return left.keySet().stream().noneMatch(view::isAlive);
+    }
+
+    private static SortedMap<NodeId, BitSet> owedBy(ClusterView view, RingState state) {
+        Ring before = view.counting();
+        Ring after = view.otherCounting();
+        RingChange change = after == null ? null : new RingChange(before, after);
+        boolean isPair = state.isPair();
+        return shared(view, (node, partition) -> {
+            if (view.solitude().isApart()) {
+                return true;
+            }
+            if (!before.replicasOf(partition).contains(view.self())) {
+                return false;
+            }
+            boolean counts = view.counts(node, partition);
+            return isPair || (change == null ? !counts : counts && !change.onlyNarrows(partition));
+        });
+    }
+
+    private void briefRoutinely(ClusterView view) {
+        BooleanSupplier isWanted =
+                () -> isReady.getAsBoolean() && seams.view().get().equals(view);
+        shared(
+                        view,
+                        (node, partition) -> view.isAlive(node)
+                                && view.counts(node, partition)
+                                && view.counting().needs(view.self(), partition, view::isAlive))
+                .forEach((node, partitions) -> {
+                    try {
+                        restedNanos = seams.clock().monotonicNanos();
+                        brief(view, runOf(view, node), partitions, isWanted, this::rest);
+                    } catch (KvException e) {
+                        LOG.debug("Member {} is briefed next time", node, e);
+                    }
+                });
+    }
+
+    private void rest() {
+        seams.jobs().pause(Math.min(RETRY_NANOS, RESTS * (seams.clock().monotonicNanos() - restedNanos)));
+        restedNanos = seams.clock().monotonicNanos();
+    }
+
+    /** By other member, some of the partitions that it holds together with this one. */
+    private static SortedMap<NodeId, BitSet> shared(ClusterView view, BiPredicate<NodeId, Integer> isChosen) {
+        SortedMap<NodeId, BitSet> shared = new TreeMap<>();
+        for (int partition = 0; partition < view.ring().partitions(); partition++) {
+            List<NodeId> replicas = view.ring().replicasOf(partition);
+            for (NodeId node : replicas) {
+                if (!node.equals(view.self()) && replicas.contains(view.self()) && isChosen.test(node, partition)) {
+                    shared.computeIfAbsent(node, absent -> new BitSet()).set(partition);
+                }
+            }
+        }
+        return shared;
+    }
+
+    private static PeerId runOf(ClusterView view, NodeId node) {
+        ClusterView.Member member = view.member(node);
+        return new PeerId(node, member == null ? 0 : member.generation());
+    }
+
+    private boolean isStill(ClusterView view, PeerId target) {
+        ClusterView now = seams.view().get();
+        return isReady.getAsBoolean()
+                && now.epoch().equals(view.epoch())
+                && now.solitude().equals(view.solitude())
+                && now.isAlive(target.node())
+                && runOf(now, target.node()).equals(target);
+    }
+
+    private void tell(ClusterView view, Set<NodeId> left) {
+        Owed next = new Owed(view.epoch(), view.solitude(), List.copyOf(left));
+        if (!next.equals(owed)) {
+            owed = next;
+            onNews.run();
+        }
+    }
+
+    private void awaitHints(NodeId target, BooleanSupplier isWanted) {
+        long fewest = Long.MAX_VALUE;
+        long stuckNanos = 0;
+        for (long left = hintsLeft.applyAsLong(target);
+                left > 0 && stuckNanos < HINTS_STUCK_NANOS && isWanted.getAsBoolean();
+                left = hintsLeft.applyAsLong(target)) {
+            stuckNanos = left < fewest ? 0 : stuckNanos + HINTS_LOOK_NANOS;
+            fewest = Math.min(fewest, left);
+            seams.jobs().pause(HINTS_LOOK_NANOS);
+        }
+    }
+
+    /** Seals what is brought about once a second, so that a briefing that is cut off is not in vain. */
+    private void brief(
+            ClusterView view, PeerId target, BitSet partitions, BooleanSupplier isWanted, Runnable betweenSteps) {
+        Briefing briefing = new Briefing(seams, view, target, isWanted, betweenSteps);
+        long[] since = sinceMicros.computeIfAbsent(
+                target.node(),
+                absent -> LongStream.generate(() -> Long.MIN_VALUE)
+                        .limit(view.ring().partitions())
+                        .toArray());
+        boolean takesOver = view.otherCounting() != null;
+        BitSet left = (BitSet) partitions.clone();
+        while (!left.isEmpty()) {
+            // What is written from here on is noted before the next briefing.
+            noteWritten();
+            long sealNanos = seams.clock().monotonicNanos() + SEAL_NANOS;
+            BitSet brought = new BitSet();
+            boolean anyNews = false;
+            do {
+                BitSet some = new BitSet();
+                left.stream().limit(PARTITIONS_AT_ONCE).forEach(some::set);
+                long fromMicros = some.stream()
+                        .mapToLong(partition -> since[partition])
+                        .min()
+                        .orElseThrow();
+                if (fromMicros != Long.MAX_VALUE) {
+                    anyNews = true;
+                    briefing.bring(some, fromMicros);
+                }
+                brought.or(some);
+                left.andNot(some);
+            } while (!left.isEmpty() && seams.clock().monotonicNanos() - sealNanos < 0);
+            if (anyNews || view.attendance().misses(target.node()) || takesOver) {
+                briefing.seal(brought, takesOver);
+            }
+            if (!isReady.getAsBoolean()) {
+                throw new StoreException("this member may lack something itself");
+            }
+            brought.stream().forEach(partition -> since[partition] = Long.MAX_VALUE);
+        }
+    }
+
+    private void noteWritten() {
+        // Before the stamp is taken: a lack of memory must not lose it.
+        long[][] all = sinceMicros.values().toArray(long[][]::new);
+        long oldestMicros = seams.engine().takeOldestWrittenMicros();
+        for (long[] since : all) {
+            for (int partition = 0; partition < since.length; partition++) {
+                since[partition] = Math.min(since[partition], oldestMicros);
+            }
+        }
+    }
+
+    /** Saves how far the others are briefed. When the job has ended, and nothing is written any more. */
+    public void save(NodeStore store) {
+        if (sinceMicros.isEmpty() || running) {
+            return;
+        }
+        try {
+
+            ByteWriter writer =
+                    new ByteWriter(64).putByte(VERSION).putLong(seams.engine().generation());
+            noteWritten();
+            writer.putLong(placement.lineage()).putLong(placement.number()).putInt(sinceMicros.size());
+            sinceMicros.forEach((node, since) -> {
+                writer.putLong(node.value()).putInt(since.length);
+                Arrays.stream(since).forEach(writer::putLong);
+            });
+            store.saveRecord(RECORD, writer.toBytes());
+        } catch (NodeStoreException e) {
+            LOG.debug("How far others are briefed is not saved; all keys are compared next time", e);
+        }
+    }
+
+    /**
+     * Takes up what was saved, if the directory was not opened since. Before the job runs.
+     *
+     * @throws NodeStoreException if the store cannot be read
+     */
+    public void load(NodeStore store) {
+        ByteReader reader = new ByteReader(store.record(RECORD).orElse(new byte[0]));
+        if (reader.remaining() == 0) {
+            return;
+        }
+
+        try {
+            if (reader.readUnsignedByte() != VERSION
+                    || reader.readLong() != seams.engine().generationBefore()) {
+                return;
+            }
+            placement = new RingEpoch(reader.readLong(), reader.readLong());
+            for (int left = reader.readCount(Long.BYTES); left > 0; left--) {
+                sinceMicros.put(
+                        new NodeId(reader.readLong()),
+                        LongStream.generate(reader::readLong)
+                                .limit(reader.readCount(Long.BYTES))
+                                .toArray());
+            }
+        } catch (MalformedBytesException e) {
+            LOG.warn("The record {} cannot be read: all keys are compared in the next briefing", RECORD, e);
+            sinceMicros.clear();
+        }
+    }
+}
