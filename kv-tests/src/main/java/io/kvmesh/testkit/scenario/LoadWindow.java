@@ -38,6 +38,18 @@ final class LoadWindow {
         return micros(writes, P99);
     }
 
+    boolean hasFailures() {
+        return !failures.isEmpty();
+    }
+
+    long calls() {
+        return reads.total() + writes.total();
+    }
+
+    long longestMicros() {
+        return Math.max(micros(reads, 1), micros(writes, 1));
+    }
+
     String describe() {
         return String.format(
                 Locale.ROOT,

@@ -23,6 +23,10 @@ final class MemberLoad {
     private LatencyHistogram reads = new LatencyHistogram();
     private LatencyHistogram writes = new LatencyHistogram();
     private volatile boolean stopped;
+    /** When the first call began that failed, and when the last one ended. */
+    private long failingSinceNanos;
+
+    private long failingUntilNanos;
 
     private static final int FAULTS_MAX = 10;
 
@@ -79,7 +83,8 @@ final class MemberLoad {
     /** What was measured since this was last asked. */
     synchronized String window() {
         String words = "reads=" + reads.encode() + " writes=" + writes.encode() + " failures="
-                + failures.toString().replace(" ", "") + " faults=" + faults.size();
+                + failures.toString().replace(" ", "") + " faults=" + faults.size() + " failingMillis="
+                + (failures.isEmpty() ? 0 : (failingUntilNanos - failingSinceNanos) / 1_000_000);
         reads = new LatencyHistogram();
         writes = new LatencyHistogram();
         failures.clear();
@@ -147,11 +152,14 @@ final class MemberLoad {
     }
 
     private boolean attempt(Runnable call) {
+        long beganNanos = System.nanoTime();
         try {
             call.run();
             return true;
         } catch (KvException e) {
             synchronized (this) {
+                failingSinceNanos = failures.isEmpty() ? beganNanos : failingSinceNanos;
+                failingUntilNanos = System.nanoTime();
                 failures.merge(e.getClass().getSimpleName(), 1L, Long::sum);
             }
             return false;

@@ -16,7 +16,8 @@ public final class Scenario {
             usage: scenario NAME [--records N]
               Starts members in separate JVMs on this machine, does them the harm of the name, tells what happens line
               by line, and sums up. The exit status is 1 if something was not as it should be.
-              --records N   how many records of 1000 bytes there are, from 100 to 1000000 (default 10000)
+              --records N   how many records of 1000 bytes there are, from 100 to 1000000 (default 10000;
+                            1000000 for deploy and deploy-killed)
               NAME is all or one of
             """
             + List.of(Story.values()).stream()
@@ -39,7 +40,11 @@ public final class Scenario {
         }
         List<Story> stories = stories(arguments.get(0));
         int records = Arguments.of(arguments.subList(1, arguments.size()), List.of("--records"))
-                .number("--records", RECORDS_DEFAULT, RECORDS_MIN, RECORDS_MAX);
+                .number(
+                        "--records",
+                        arguments.get(0).startsWith("deploy") ? RECORDS_MAX : RECORDS_DEFAULT,
+                        RECORDS_MIN,
+                        RECORDS_MAX);
         boolean well = true;
         for (Story story : stories) {
             well &= play(story, records, out);

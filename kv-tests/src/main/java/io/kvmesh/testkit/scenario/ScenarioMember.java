@@ -83,6 +83,7 @@ final class ScenarioMember {
         }
         KvConfig config = builder.directory(Path.of(Words.text(settings, "directory")))
                 .cluster("scenario")
+                .goOnAloneAfter(Deployment.GO_ON_ALONE_AFTER)
                 .bind("127.0.0.1", Words.integer(settings, "port"))
                 .seeds(Words.text(settings, "seeds").split(",", -1))
                 .expectMembers(Words.integer(settings, "expect"))
@@ -147,6 +148,11 @@ final class ScenarioMember {
                 store.admin().flush();
                 yield "";
             }
+            case "close" -> {
+                long beganNanos = System.nanoTime();
+                store.close();
+                yield "millis=" + (System.nanoTime() - beganNanos) / 1_000_000;
+            }
             case "repair" -> repair();
             case "cut" -> cut(Words.text(words, "from"));
             case "remove" -> {
@@ -172,13 +178,14 @@ final class ScenarioMember {
     }
 
     /** The records are shared among members: each writes and reads its own. */
-    private String useRecords(Map<String, String> words) {
+    private String useRecords(Map<String, String> words) throws IOException {
         records = new Records(
                 values(),
                 Words.integer(words, "count"),
                 Words.integer(words, "first"),
                 Words.integer(words, "step"),
-                Words.integer(words, "bytes"));
+                Words.integer(words, "bytes"),
+                Path.of(Words.text(words, "file")));
         load = new MemberLoad(records);
         mark = records().snapshot();
         return "";

@@ -143,10 +143,16 @@ final class ScenarioMesh implements AutoCloseable {
     /** Shares the records among some members, which will read and write them. */
     void share(List<Integer> numbers, int records, int valueBytes) {
         for (int i = 0; i < numbers.size(); i++) {
-            ask(
-                    numbers.get(i),
-                    "records count=" + records + " first=" + i + " step=" + numbers.size() + " bytes=" + valueBytes);
+            share(numbers.get(i), i, numbers.size(), records, valueBytes);
         }
+    }
+
+    /** Gives a member one of so many shares. What was acknowledged of that share before is still known. */
+    void share(int number, int share, int shares, int records, int valueBytes) {
+        ask(
+                number,
+                "records count=" + records + " first=" + share + " step=" + shares + " bytes=" + valueBytes + " file="
+                        + directory.resolve("share-" + share + "-of-" + shares));
     }
 
     /** What one member believes of another: state, standing and share of the ring. */

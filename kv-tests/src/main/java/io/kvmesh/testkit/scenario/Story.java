@@ -10,7 +10,9 @@ enum Story {
     SPLIT(3, "The network splits, and both sides are written to."),
     DISK_DAMAGE(3, "Bits of the files of one member change."),
     HOT_KEY(3, "Everybody asks for one key, and then a member that holds it hangs."),
-    DATA_CENTER_LOST(6, "A data centre of three members is lost, and comes back.");
+    DATA_CENTER_LOST(6, "A data centre of three members is lost, and comes back."),
+    DEPLOY(2, "Two members are closed and started in turn, five times each."),
+    DEPLOY_KILLED(2, "Two members are killed and started in turn, five times each.");
 
     private final int places;
     private final String title;
@@ -39,6 +41,7 @@ enum Story {
             case MEMBER_LOST -> LostMember.play(mesh, narrator, records);
             case SPLIT -> SplitNetwork.play(mesh, narrator, records);
             case DISK_DAMAGE -> DamagedDisk.play(mesh, narrator, records);
+            case DEPLOY, DEPLOY_KILLED -> new Deployment(mesh, narrator, records, this == DEPLOY_KILLED).play();
             case HOT_KEY -> HotKey.play(mesh, narrator, records);
             case DATA_CENTER_LOST -> LostDataCenter.play(mesh, narrator, records);
         }
