@@ -16,13 +16,14 @@ import java.util.function.Consumer;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
-/** Starts operations on single keys, and scans. Immutable, safe for any thread. */
+/** Starts operations on single keys, and scans. Safe for any thread. */
 public final class Coordinator implements Settler {
     /** How many keys {@link #readAll} takes at once. */
     public static final int KEYS_READ_MAX = ManyKeys.KEYS_MAX;
 
     private final CoordinatorContext context;
     private final BulkCalls bulk;
+    private volatile boolean wroteLoosely;
 
     public Coordinator(CoordinatorContext context) {
         this(context, new BulkCalls(context));
@@ -60,10 +61,18 @@ public final class Coordinator implements Settler {
             ConsistencyLevel level,
             Quorum quorum,
             long deadlineNanos) {
+        if (!level.isMajority() && !wroteLoosely) {
+            wroteLoosely = true;
+        }
         WriteOperation operation =
                 new WriteOperation(context, map, key, value, timeToLiveMicros, level, quorum, deadlineNanos);
         operation.start();
         return operation;
+    }
+
+    /** Whether any write has asked less than a majority, so that only this member may have it. */
+    public boolean hasWrittenLoosely() {
+        return wroteLoosely;
     }
 
     /** Starts a read in a thread that may read the disk. */

@@ -160,10 +160,14 @@ public final class Membership implements PeerSessions.Listener {
         onLane(() -> whenStarted(running -> running.callTheRoll(RollCall::look)));
     }
 
-    /** Settles that the others go on without this member, if they need that. The signal fires when it may stop. */
-    public Signal stepBack() {
+    /**
+     * Settles that the others go on without this member, if they need that. The signal fires when it may stop.
+     *
+     * @param hasOwnWrites whether it may have acknowledged writes without a majority
+     */
+    public Signal stepBack(boolean hasOwnWrites) {
         Signal mayStop = new Signal();
-        onLane(() -> whenStarted(running -> running.callTheRoll(rollCall -> rollCall.stop(mayStop))));
+        onLane(() -> whenStarted(running -> running.callTheRoll(rollCall -> rollCall.stop(mayStop, hasOwnWrites))));
         return mayStop;
     }
 

@@ -56,6 +56,8 @@ final class RollCall {
     private final NodeId self;
     /** Fires when this member may stop; null until it is being closed. */
     private @Nullable Signal mayStop;
+    /** Whether it briefs the other one of a pair before it stops, for the sake of writes at ONE. */
+    private boolean hasOwnWrites;
     /** Whether the other one of a pair was seen in this run, and had nothing then that this member lacks. */
     private boolean partnerWasEven;
     /** What was known of the other one of a pair when this member began to be alone. */
@@ -69,7 +71,8 @@ final class RollCall {
     }
 
     /** This member is being closed. The signal fires when there is nothing to wait for any more. */
-    void stop(Signal signal) {
+    void stop(Signal signal, boolean withOwnWrites) {
+        hasOwnWrites = withOwnWrites;
         mayStop = signal;
     }
 
@@ -266,8 +269,9 @@ final class RollCall {
                     && sparedVotes(state.with(changing)) >= 0
                     && new RingChange(before, after).hasQuorums(node -> node.equals(self) || isReady(node))) {
                 // At a local level the member in another data centre is not waited for, and may lack the last writes.
-                boolean isOneGroup = !state.replication().isPerDataCenter() || before.isInOneDataCenter();
-                return state.isPair() && changing.even() && isOneGroup ? changing.finished() : changing;
+                boolean mayLack =
+                        hasOwnWrites || (state.replication().isPerDataCenter() && !before.isInOneDataCenter());
+                return state.isPair() && changing.even() && !mayLack ? changing.finished() : changing;
             }
         }
         return null;
@@ -326,7 +330,10 @@ final class RollCall {
             boolean allCome = attendance.away().keySet().stream()
                     .allMatch(node -> attendance.finished().misses(node) || isReady(node));
             if (isOverdue || !allCome || !isPossible(state, attendance)) {
-                return state.attended(attendance.cancelled());
+                // The one that stays of an even pair has what quorums acknowledged, also without its briefing.
+                boolean goesAnyway =
+                        state.isPair() && attendance.even() && attendance.away().isEmpty();
+                return state.attended(goesAnyway ? attendance.finished() : attendance.cancelled());
             }
             return haveBriefed(state, this::isThere) ? state.attended(attendance.finished()) : null;
         }

@@ -79,7 +79,7 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
 
     /** How long a member that is closed waits for the others to agree that they go on without it. */
     private static final long STEP_BACK_NANOS = TimeUnit.SECONDS.toNanos(2);
-    /** How much longer if they have agreed, and are being briefed. Containers are killed after 30 s as a rule. */
+    /** How much longer while another member is being briefed. Containers are killed after 30 s as a rule. */
     private static final long HAND_OVER_NANOS = TimeUnit.SECONDS.toNanos(18);
     /** How long the opening waits until a member that was away counts again. Later that goes on in the background. */
     private static final long RETURN_NANOS = TimeUnit.SECONDS.toNanos(10);
@@ -224,12 +224,12 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
     }
 
     /** Settles with the others that they go on without this member, if they need that and it does not take long. */
-    void stepBack() {
+    void stepBack(boolean hasOwnWrites) {
         if (!serving) {
             return;
         }
-        Signal mayStop = membership.stepBack();
-        if (!await(mayStop, STEP_BACK_NANOS) && view().attendance().next() != null) {
+        Signal mayStop = membership.stepBack(hasOwnWrites);
+        if (!await(mayStop, STEP_BACK_NANOS) && !view().attendance().isFull()) {
             await(mayStop, HAND_OVER_NANOS);
         }
         if (!mayStop.isFired()) {

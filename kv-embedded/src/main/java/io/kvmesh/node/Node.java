@@ -308,7 +308,7 @@ public final class Node implements AutoCloseable {
     private void closeAll() {
         try {
             if (mesh != null) {
-                mesh.stepBack();
+                mesh.stepBack(coordinator.hasWrittenLoosely());
             }
             if (clocks != null) {
                 clocks.close();

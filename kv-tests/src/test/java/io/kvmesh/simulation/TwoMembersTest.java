@@ -235,6 +235,17 @@ class TwoMembersTest {
     }
 
     @Test
+    void whatWasWrittenAtOneIsHandedOverByAClose() {
+        start(2);
+        cluster.network().cutOneWay(0, 1);
+        map(0).with(ONE).set(0, "only here");
+        cluster.network().heal();
+        cluster.member(0).stop();
+
+        assertThat(map(1).get(0)).isEqualTo("only here");
+    }
+
+    @Test
     void aCloseIsBoundedWhenTheOtherDoesNotAnswer() {
         start(2);
         cluster.member(0).pause();

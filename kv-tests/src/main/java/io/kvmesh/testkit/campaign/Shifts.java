@@ -1,5 +1,6 @@
 package io.kvmesh.testkit.campaign;
 
+import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.KvException;
 import io.kvmesh.runtime.RandomSource;
@@ -113,6 +114,7 @@ final class Shifts {
         switch (step) {
             case CLOSE -> {
                 if (member.isAlive()) {
+                    writeAtOneByChance(member);
                     amidTrouble(member, member::stop);
                 }
             }
@@ -157,6 +159,20 @@ final class Shifts {
         look();
         step.run();
         lasts.set(false);
+    }
+
+    /** Such a member stops by way of a briefing. */
+    private void writeAtOneByChance(SimMember member) {
+        try {
+            if (random.chance(0.3)) {
+                member.store()
+                        .map("probe", String.class, Integer.class)
+                        .with(ConsistencyLevel.ONE)
+                        .set("one", 1);
+            }
+        } catch (KvException e) {
+            cluster.loop().note("nothing is known to be written at ONE: " + e.getMessage());
+        }
     }
 
     private SimMember otherThan(SimMember member) {
