@@ -63,7 +63,7 @@ final class RingControl {
 
     void round() {
         proposer.round();
-        steward.round(voter.epoch());
+        steward.round(voter.epoch(), voter.accepted());
         asked = RingEpoch.NONE;
         differences.clear();
         merger.round();
@@ -84,8 +84,14 @@ final class RingControl {
 
     /** Time has passed, in which members may have gone missing. */
     void tick() {
+        if (rollCall.isStopping()) {
+            proposer.hurry();
+        }
         RingState state = keeper.state();
-        if (state != null && (state.isPair() || !state.attendance().isFull())) {
+        if (state != null
+                && (rollCall.isStopping()
+                        || state.isPair()
+                        || !state.attendance().isFull())) {
             callTheRoll();
         } else {
             rollCall.look();

@@ -124,6 +124,11 @@ final class RingProposer {
         }
     }
 
+    /** Lets the next attempt begin before the next round, although the last one was refused. */
+    void hurry() {
+        refused = false;
+    }
+
     /** The ring is past what is being decided. */
     void abandon() {
         attempt = null;

@@ -43,6 +43,8 @@ final class RingSteward {
     private final SortedSet<NodeId> condemned = new TreeSet<>();
     /** Those who were to join when this member last tried that in this round. */
     private List<PeerId> tried = List.of();
+    /** What this member had accepted when the round began. */
+    private @Nullable RingState acceptedBefore;
 
     RingSteward(
             MembershipSeams seams,
@@ -71,8 +73,10 @@ final class RingSteward {
      * What failed may be tried again. To be called once per round of gossip.
      *
      * @param votedOn the state that this member's latest vote is about
+     * @param accepted what it has accepted in that vote
      */
-    void round(RingEpoch votedOn) {
+    void round(RingEpoch votedOn, @Nullable RingState accepted) {
+        acceptedBefore = accepted;
         tried = List.of();
         turn.round(votedOn);
     }
@@ -100,8 +104,7 @@ final class RingSteward {
         if (!state.voters().contains(self())) {
             return;
         }
-        RingState own = rollCall.ownProposal(state);
-        if (own != null && propose(state, own)) {
+        if (proposeInOwnCause(state)) {
             return;
         }
         if (!condemned.isEmpty()
@@ -133,6 +136,37 @@ final class RingSteward {
             case SWITCHED -> finish(state);
             case DISSOLVED -> {}
         }
+    }
+
+    /** Proposes what does not wait for this member's turn, and returns whether there was such a thing. */
+    private boolean proposeInOwnCause(RingState state) {
+        RingState own = rollCall.ownProposal(state);
+        if (own != null
+                && state.isPair()
+                && own.attendance().misses(self())
+                && state.voters().size() == 3) {
+            // With the vote of the witness it could leave everything to a member that has just died.
+            return proposeTo(state.holders(), own);
+        }
+        if (own != null) {
+            return propose(state, own);
+        }
+        // Left open, it would be decided with the next proposal, and could leave all to a member that is gone then.
+        RingState open = acceptedBefore;
+        boolean isLeftOpen = open != null
+                && open.epoch().isAfter(state.epoch())
+                && state.attendance().isFull()
+                && !open.attendance().isFull();
+        if (!isLeftOpen || !state.holders().stream().allMatch(this::isAlive)) {
+            return false;
+        }
+        List<NodeId> all = state.voters().stream().filter(this::isAlive).toList();
+        return all.size() >= majority(state.voters().size()) && proposeTo(all, state.attended(state.attendance()));
+    }
+
+    private boolean proposeTo(List<NodeId> all, RingState next) {
+        proposer.propose(next, all, all.size());
+        return true;
     }
 
     /** Living members that know this ring and want a seat in it. */

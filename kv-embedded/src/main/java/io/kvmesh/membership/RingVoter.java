@@ -77,4 +77,10 @@ final class RingVoter {
     RingEpoch epoch() {
         return vote.epoch();
     }
+
+    /** The state that this member has accepted in its latest vote; null if none. */
+    @Nullable
+    RingState accepted() {
+        return vote.state();
+    }
 }

@@ -101,6 +101,10 @@ final class RollCall {
         }
     }
 
+    boolean isStopping() {
+        return mayStop != null;
+    }
+
     /** Does what needs no agreement, and tells the others where this member stands. */
     void look() {
         RingState state = roster.rings().state();

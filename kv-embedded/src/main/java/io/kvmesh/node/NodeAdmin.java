@@ -329,7 +329,10 @@ final class NodeAdmin implements Admin {
         boolean isPair = ring != null && ring.isPair();
         boolean complete =
                 isPair || current.ring().members().size() >= current.ring().replicationFactor();
-        boolean allAlive = current.ring().members().stream().allMatch(current::isAlive);
+        // After a cut a member may be alive by what others tell, before this one has dialled it again.
+        boolean allAlive = current.ring().members().stream()
+                .allMatch(node -> node.equals(current.self())
+                        || (current.isAlive(node) && requireMesh().messenger().hasSession(node)));
         Set<NodeId> clocksOff = clocks == null ? Set.of() : clocks.findings().off();
         // A member whose own clock is off can be stopped: the others agree.
         return settled
