@@ -15,7 +15,7 @@ class ReadmeTest {
     private static final Path SOURCES = Path.of("src/main/java/io/kvmesh/examples/hello");
 
     @ParameterizedTest
-    @CsvSource({"Hello.java,hello", "Member.java,member"})
+    @CsvSource({"Hello.java,hello", "Shop.java,shop", "Member.java,member"})
     void showsTheRegionOfTheSource(String file, String region) throws IOException {
         assertThat(readme()).contains(Regions.of(SOURCES.resolve(file), region));
     }
