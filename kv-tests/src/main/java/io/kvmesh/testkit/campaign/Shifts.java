@@ -246,8 +246,9 @@ final class Shifts {
         Collections.rotate(all, random.nextInt(all.size()));
         all.stream().filter(member -> !member.isAlive()).forEach(SimMember::start);
         long endNanos = cluster.loop().nowNanos() + WELL_LIMIT.toNanos();
-        // Until what the last faults did is known to all.
-        cluster.runFor(all.get(0).config().gossipInterval().multipliedBy(3));
+        // Until all know what the last faults did, and calls are over whose frames were lost: a close waits for these.
+        KvConfig config = all.get(0).config();
+        cluster.runFor(config.gossipInterval().multipliedBy(3).plus(config.operationTimeout()));
         while (!isWell() && cluster.loop().nowNanos() < endNanos) {
             cluster.runFor(LOOK);
         }
