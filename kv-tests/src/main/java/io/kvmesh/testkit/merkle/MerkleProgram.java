@@ -4,6 +4,7 @@ import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.KvMap;
 import io.kvmesh.api.RepairResult;
 import io.kvmesh.testkit.SimCluster;
+import io.kvmesh.testkit.SimMember;
 import io.kvmesh.testkit.bench.UsageException;
 import java.io.PrintStream;
 import java.time.Duration;
@@ -31,6 +32,7 @@ public final class MerkleProgram {
         this.out = out;
         this.cluster = SimCluster.of(2)
                 .configure(settings -> settings.replicationFactor(2)
+                        .goOnAloneAfter(Duration.ZERO)
                         .partitions(options.partitions())
                         .gossipInterval(Duration.ofSeconds(10))
                         .repairInterval(Duration.ofDays(365))
@@ -61,6 +63,7 @@ public final class MerkleProgram {
         cluster.start();
         write();
         part();
+        meetAnew();
         say("# the replicas are compared%n");
         Outcome first = compare();
         say(
@@ -98,8 +101,17 @@ public final class MerkleProgram {
             map(i % 2).with(ConsistencyLevel.ONE).set((long) options.keys() + i, value());
         }
         cluster.runFor(ABSENCE);
+    }
+
+    /**
+     * Two members also brief each other, which brings what differs and adds to the bytes. After a start they do not for
+     * 30 s, which is enough to compare a million keys.
+     */
+    private void meetAnew() {
+        cluster.members().forEach(SimMember::kill);
         cluster.network().heal();
-        cluster.awaitAllAlive();
+        cluster.start();
+        cluster.runFor(Duration.ofSeconds(1));
     }
 
     private byte[] value() {
