@@ -29,8 +29,11 @@ import io.kvmesh.transport.Verb;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
@@ -63,6 +66,9 @@ final class HintDispatcher implements HintReplay.Replays {
     private final Throttle throttle;
     private final Job looks;
     private final TreeMap<NodeId, HintReplay> replays = new TreeMap<>();
+    /** The run of each target that took the last hint sent to it. Safe for any thread. */
+    private final Map<NodeId, Long> taking = new ConcurrentHashMap<>();
+
     private int runs;
     private boolean closed;
 
@@ -154,6 +160,12 @@ final class HintDispatcher implements HintReplay.Replays {
             replay.onOutcome(hint, outcome);
             looks.runSoon();
         });
+    }
+
+    /** Whether a member that is away takes what it is sent. What it refuses while it starts would be sent twice. */
+    boolean isTaking(NodeId target) {
+        ClusterView.Member member = view.get().member(target);
+        return member != null && Objects.equals(taking.get(target), member.generation());
     }
 
     /** Sends a hint, and tells once what became of it. Safe for any thread. */
@@ -298,6 +310,15 @@ final class HintDispatcher implements HintReplay.Replays {
                 done = true;
             }
             call.end();
+            ClusterView current = view.get();
+            ClusterView.Member target = current.member(hint.target());
+            if (outcome == Outcome.DELIVERED
+                    && target != null
+                    && current.attendance().misses(target.node())) {
+                taking.put(target.node(), target.generation());
+            } else {
+                taking.remove(hint.target());
+            }
             listener.accept(outcome);
         }
     }

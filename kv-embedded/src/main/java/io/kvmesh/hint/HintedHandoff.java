@@ -278,6 +278,7 @@ public final class HintedHandoff {
         if (running == null
                 || !current.attendance().misses(target)
                 || !current.isAlive(target)
+                || !running.isTaking(target)
                 || current.counts(target, key.partition())) {
             return false;
         }
