@@ -78,7 +78,7 @@ public interface Admin {
      *
      * @param nodeId sixteen hexadecimal digits
      * @throws IllegalArgumentException if no other member of the ring has this identity, or it is alive
-     * @throws StoreException if the store is alone, or is no {@link MemberStanding#MEMBER} itself
+     * @throws StoreException if the store is alone, or has no vote in the ring and does not go on alone
      */
     void removeMember(String nodeId);
 

@@ -43,7 +43,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Sends hints to the members that missed the writes, when these are back, and forgets what grew too old. Confined to
- * the hint lane.
+ * the hint lane, but for {@link #start}, {@link #deliver} and {@link #isTaking}.
  */
 final class HintDispatcher implements HintReplay.Replays {
     private static final Logger LOG = LoggerFactory.getLogger(HintDispatcher.class);

@@ -268,7 +268,7 @@ public final class HintedHandoff {
     }
 
     /**
-     * Sends a cell to a replica that is alive and does not count, as its hint would be sent. False for other replicas.
+     * Sends a cell to a replica that does not count and takes its hints, as a hint is sent. False for other replicas.
      *
      * @param otherwise run if the replica does not take it
      */
