@@ -66,7 +66,7 @@ final class ManyReads {
         for (int i = 0; i < keys.size(); i++) {
             Key key = keys.get(i);
             List<Question> asked = chosen.computeIfAbsent(
-                    ReplicaPlan.replicasByRing(view, key.partition()),
+                    view.replicasByRing(key.partition()),
                     absent -> replicasOf(view, key.partition()).stream()
                             .map(replica -> questions.computeIfAbsent(replica, each -> new Question(each, keys.size())))
                             .toList());

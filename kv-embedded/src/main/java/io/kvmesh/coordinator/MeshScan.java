@@ -96,9 +96,9 @@ final class MeshScan implements MapScan {
     private static @Nullable Key endOfRun(ClusterView view, int partition, int partitionEnd) {
         int partitions = view.ring().partitions();
         int last = Math.min(partitions, partitionEnd);
-        List<NodeId> replicas = ReplicaPlan.replicas(view, partition);
+        List<NodeId> replicas = view.replicas(partition);
         int end = partition + 1;
-        while (end < last && ReplicaPlan.replicas(view, end).equals(replicas)) {
+        while (end < last && view.replicas(end).equals(replicas)) {
             end++;
         }
         return end < partitions ? Key.of(end, new byte[0]) : null;

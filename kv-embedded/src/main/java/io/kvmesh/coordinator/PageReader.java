@@ -53,7 +53,7 @@ final class PageReader {
     final class Round {
         private final ClusterView view;
         private final List<NodeId> silent;
-        /** By {@link ReplicaPlan#replicasByRing}, which many partitions have in common. */
+        /** By {@link ClusterView#replicasByRing}, which many partitions have in common. */
         private final Map<List<List<NodeId>>, List<NodeId>> chosen = new HashMap<>();
 
         private Round(ClusterView view, List<NodeId> silent) {
@@ -67,7 +67,7 @@ final class PageReader {
 
         /** As many replicas of a partition as the level asks for, last those that did not answer. */
         List<NodeId> replicas(int partition) {
-            return chosen.computeIfAbsent(ReplicaPlan.replicasByRing(view, partition), absent -> choose(partition));
+            return chosen.computeIfAbsent(view.replicasByRing(partition), absent -> choose(partition));
         }
 
         private List<NodeId> choose(int partition) {

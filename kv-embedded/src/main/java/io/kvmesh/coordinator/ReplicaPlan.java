@@ -113,20 +113,6 @@ final class ReplicaPlan {
         return replicas;
     }
 
-    /** All who hold a partition, by both rings while the ring changes. */
-    static List<NodeId> replicas(ClusterView view, int partition) {
-        List<NodeId> replicas = view.ring().replicasOf(partition);
-        Ring other = view.otherRing();
-        return other == null ? replicas : union(replicas, other.replicasOf(partition));
-    }
-
-    /** The replicas by each ring. Partitions for which these are the same have the same plan at each level. */
-    static List<List<NodeId>> replicasByRing(ClusterView view, int partition) {
-        List<NodeId> replicas = view.ring().replicasOf(partition);
-        Ring other = view.otherRing();
-        return other == null ? List.of(replicas) : List.of(replicas, other.replicasOf(partition));
-    }
-
     /**
      * Whose replicas count for local levels in the ring by which keys are read. Null, so that all count, also while the
      * first member of a data centre comes to the ring: nobody there has anything to read yet.

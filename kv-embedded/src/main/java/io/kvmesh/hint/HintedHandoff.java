@@ -32,7 +32,7 @@ import io.kvmesh.transport.Verb;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
-import java.util.Set;
+import java.util.TreeSet;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReferenceArray;
 import java.util.function.Supplier;
@@ -180,7 +180,7 @@ public final class HintedHandoff {
             known = new Behind(ring, new AtomicReferenceArray<>(ring.partitions()));
             behind = known;
         }
-        Set<NodeId> replicas = HintRoute.replicas(current, partition);
+        List<NodeId> replicas = current.replicas(partition);
         return known.of(partition).stream()
                 .filter(candidate -> current.isAlive(candidate) && !replicas.contains(candidate))
                 .toList();
@@ -192,7 +192,7 @@ public final class HintedHandoff {
             return StandIns.NONE;
         }
         List<NodeId> givenUp = new ArrayList<>(0);
-        for (NodeId replicaOfIt : HintRoute.replicas(current, partition)) {
+        for (NodeId replicaOfIt : new TreeSet<>(current.replicas(partition))) {
             if (!isInTime(current, replicaOfIt)) {
                 givenUp.add(replicaOfIt);
             }

@@ -159,7 +159,7 @@ public final class MissedWrite {
         if (view.otherRing() == null && view.ring().replicasOf(partition).equals(asked)) {
             return List.of();
         }
-        TreeSet<NodeId> notAsked = HintRoute.replicas(view, partition);
+        TreeSet<NodeId> notAsked = new TreeSet<>(view.replicas(partition));
         asked.forEach(notAsked::remove);
         return notAsked;
     }

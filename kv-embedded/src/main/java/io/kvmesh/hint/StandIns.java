@@ -44,8 +44,7 @@ public final class StandIns {
     static StandIns of(
             List<NodeId> holders, List<NodeId> givenUp, ClusterView view, int partition, ConsistencyLevel level) {
         List<NodeId> members = new ArrayList<>(holders);
-        if (!members.contains(view.self())
-                && !HintRoute.replicas(view, partition).contains(view.self())) {
+        if (!members.contains(view.self()) && !view.holds(partition)) {
             members.add(view.self());
         }
         boolean inPlace = view.ring().replication().isPerDataCenter()

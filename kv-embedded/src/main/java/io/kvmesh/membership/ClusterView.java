@@ -11,11 +11,13 @@ import io.kvmesh.ring.RingMember;
 import io.kvmesh.ring.RingState;
 import io.kvmesh.transport.PeerAddress;
 import io.kvmesh.transport.PeerId;
+import java.util.Collection;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** The ring and the state of its members as this member sees them at one moment. Immutable. */
@@ -117,6 +119,60 @@ public final class ClusterView {
     /** The replicas of which a quorum is needed as well, while members join, leave, go away or come back. */
     public @Nullable Ring otherCounting() {
         return solitude.isAlone() ? null : rings.otherCounting();
+    }
+
+    /** The replicas of a partition in the order of the ring, and behind them those of the {@link #otherRing()}. */
+    public List<NodeId> replicas(int partition) {
+        List<NodeId> replicas = ring().replicasOf(partition);
+        Ring other = otherRing();
+        return other == null
+                ? replicas
+                : Stream.concat(replicas.stream(), other.replicasOf(partition).stream())
+                        .distinct()
+                        .toList();
+    }
+
+    /** The replicas by each ring. Partitions for which these are the same have the same quorums at each level. */
+    public List<List<NodeId>> replicasByRing(int partition) {
+        List<NodeId> replicas = ring().replicasOf(partition);
+        Ring other = otherRing();
+        return other == null ? List.of(replicas) : List.of(replicas, other.replicasOf(partition));
+    }
+
+    /** The replicas from which a partition is read, without this member. */
+    public List<NodeId> otherReplicas(int partition) {
+        return ring().replicasOf(partition).stream()
+                .filter(node -> !node.equals(self))
+                .toList();
+    }
+
+    /** The members that gain or lose a partition by the change that is under way, ordered by identity. */
+    public List<NodeId> movingReplicas(int partition) {
+        Ring other = otherRing();
+        if (other == null) {
+            return List.of();
+        }
+        return replicas(partition).stream()
+                .filter(node -> ring().replicasOf(partition).contains(node)
+                        != other.replicasOf(partition).contains(node))
+                .sorted()
+                .toList();
+    }
+
+    /** Whether no member gains or loses the partition at present. */
+    public boolean isSettled(int partition) {
+        return movingReplicas(partition).isEmpty();
+    }
+
+    /** Whether this member is a replica of the partition, in either ring. */
+    public boolean holds(int partition) {
+        return replicas(partition).contains(self);
+    }
+
+    /** Whether the partition is read from exactly these members, in whatever order. */
+    public boolean isReadFrom(int partition, Collection<NodeId> nodes) {
+        List<NodeId> replicas = ring().replicasOf(partition);
+        return replicas.containsAll(nodes) && nodes.containsAll(replicas);
     }
 
     /** Whether calls ask a member for a partition. */

@@ -178,7 +178,7 @@ final class Comparison {
      */
     private long undecidedBeforeMicros(Collection<Opening> openings, long beginMicros) {
         ClusterView view = seams.view().get();
-        if (Replicas.holds(view, view.self(), partition)) {
+        if (view.holds(partition)) {
             return Long.MIN_VALUE;
         }
         boolean allKnow = openings.stream().allMatch(opening -> opening.forgottenBeforeMicros() != Long.MIN_VALUE);

@@ -36,7 +36,7 @@ public final class ForgettableDeletions implements RepairedUntil {
         boolean mayHaveMore = !isNothingLeft.test(current.epoch());
         long untilMicros = Long.MAX_VALUE;
         for (int partition = firstPartition; partition <= lastPartition; partition++) {
-            if (mayHaveMore || Replicas.holds(current, current.self(), partition)) {
+            if (mayHaveMore || current.holds(partition)) {
                 untilMicros = Math.min(untilMicros, history.repairedUntilMicros(map, partition));
             }
         }

@@ -297,9 +297,7 @@ public final class GivingUp {
             return dropped;
         }
         dropped.or(handed);
-        handed.stream()
-                .filter(partition -> Replicas.holds(view, view.self(), partition))
-                .forEach(dropped::clear);
+        handed.stream().filter(partition -> view.holds(partition)).forEach(dropped::clear);
         dropping = !dropped.isEmpty();
         return dropped;
     }

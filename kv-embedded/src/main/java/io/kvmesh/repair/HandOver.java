@@ -137,7 +137,7 @@ public final class HandOver {
                         "some of its cells are older than gc grace and may have been deleted: its replicas know that"
                                 + " once they have been compared, within a repair interval or with startRepair");
             }
-            if (!Replicas.areSame(seams.view().get().ring().replicasOf(partition), replicas)) {
+            if (!seams.view().get().isReadFrom(partition, replicas)) {
                 throw new StoreException("partition " + partition + " got other replicas meanwhile");
             }
             return new Result(moved.pushed, withheld, absent(), true);
@@ -193,7 +193,7 @@ public final class HandOver {
         withheld += compared.withheld();
         undecided |= compared.undecided();
         // They make sure that what they have lasts, and that nobody fetches it; no time is stated.
-        boolean settled = Replicas.areSettled(seams.view().get(), partition);
+        boolean settled = seams.view().get().isSettled(partition);
         Statement statement = new Statement(map.id(), partition, 0, settled ? replicas : List.of());
         compared.openings()
                 .forEach((peer, opening) ->
@@ -211,7 +211,7 @@ public final class HandOver {
         ClusterView view = seams.view().get();
         RingState state = view.ringState();
         boolean isFetched = state != null && state.phase() == RingState.Phase.STREAMING;
-        if (isFetched && !Replicas.areSettled(view, partition)) {
+        if (isFetched && !view.isSettled(partition)) {
             throw new StoreException("partition " + partition + " is moving");
         }
     }

@@ -250,8 +250,7 @@ final class LeafExchange {
                     having += entry != null && entry.version().equals(version) ? 1 : 0;
                 }
             }
-            boolean isNewestOfAll =
-                    mode.takes() && heard == replicas.size() && Replicas.areSettled(view, scope.partition());
+            boolean isNewestOfAll = mode.takes() && heard == replicas.size() && view.isSettled(scope.partition());
             return !isNewestOfAll && 2 * having <= replicas.size();
         }
 

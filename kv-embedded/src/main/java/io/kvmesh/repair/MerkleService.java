@@ -106,7 +106,7 @@ public final class MerkleService {
         MapDescriptor map = ReplicaMessages.readDescriptor(body);
         int partition = requirePartition(body.readUnsignedShort());
         ClusterView view = seams.view().get();
-        if (!Replicas.holds(view, view.self(), partition)) {
+        if (!view.holds(partition)) {
             refuse(request, "it does not hold partition " + partition);
             return;
         }
@@ -176,7 +176,7 @@ public final class MerkleService {
         ClusterView view = seams.view().get();
         for (KeyedCell each : cells) {
             requirePartition(each.key().partition());
-            if (!Replicas.holds(view, view.self(), each.key().partition())) {
+            if (!view.holds(each.key().partition())) {
                 refuse(request, "it does not hold partition " + each.key().partition());
                 return;
             }
@@ -234,10 +234,10 @@ public final class MerkleService {
         }
         ClusterView view = seams.view().get();
         int partition = statement.partition();
-        if (!Replicas.areSettled(view, partition)) {
+        if (!view.isSettled(partition)) {
             return "partition " + partition + " is moving";
         }
-        if (!Replicas.areSame(view.ring().replicasOf(partition), statement.replicas())) {
+        if (!view.isReadFrom(partition, statement.replicas())) {
             return "it knows other replicas of partition " + partition;
         }
         long aheadMicros = statement.beginMicros() - seams.clock().wallMicros();

@@ -83,11 +83,11 @@ final class PartitionRepair {
             return Result.failed("this member does not hold partition " + partition);
         }
         List<NodeId> peers =
-                Replicas.others(view, partition).stream().filter(view::isAlive).toList();
+                view.otherReplicas(partition).stream().filter(view::isAlive).toList();
         if (peers.isEmpty()) {
             return Result.failed("no other replica is alive");
         }
-        boolean all = peers.size() == replicas.size() - 1 && Replicas.areSettled(view, partition);
+        boolean all = peers.size() == replicas.size() - 1 && view.isSettled(partition);
         return new PartitionRepair(seams, history, map, partition, replicas, view.epoch()).run(peers, all);
     }
 
@@ -110,9 +110,7 @@ final class PartitionRepair {
                         Question.demand(seams, peer, MerkleMessages.seal(statement, opening.generation())));
         ClusterView view = seams.view().get();
         // Also if it is as before by now: another replica may have taken writes in between.
-        if (!view.epoch().equals(epoch)
-                || !Replicas.areSettled(view, partition)
-                || !Replicas.areSame(view.ring().replicasOf(partition), replicas)) {
+        if (!view.epoch().equals(epoch) || !view.isSettled(partition) || !view.isReadFrom(partition, replicas)) {
             throw new StoreException("the ring changed meanwhile");
         }
         seams.engine().sync();

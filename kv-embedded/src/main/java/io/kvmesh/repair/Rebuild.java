@@ -358,14 +358,14 @@ public final class Rebuild {
 
     /** A member that the others have left alone has missed nothing; an operator may say so of one that has. */
     private boolean isAlone(ClusterView view, int partition) {
-        List<NodeId> others = Replicas.others(view, partition);
+        List<NodeId> others = view.otherReplicas(partition);
         boolean countsAlone = view.counting().replicasOf(partition).equals(List.of(view.self()));
         return others.isEmpty() || (countsAlone && (!lost || view.solitude().kind() == Solitude.Kind.DECIDED));
     }
 
     /** Whether so many others are alive that together they have all that this member lacks. */
     private boolean hasEnough(ClusterView view, int partition) {
-        List<NodeId> others = Replicas.others(view, partition);
+        List<NodeId> others = view.otherReplicas(partition);
         int replicas = others.size() + 1;
         long alive = others.stream().filter(view::isAlive).count();
         // Every quorum without this member has one of so many.

@@ -2,6 +2,7 @@ package io.kvmesh.repair;
 
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.NodeId;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -61,7 +62,7 @@ final class RepairTargets {
         List<RepairTarget> own = new ArrayList<>();
         for (MapDescriptor map : seams.engine().maps()) {
             for (int partition = 0; partition < view.ring().partitioner().partitions(); partition++) {
-                if (view.ring().replicasOf(partition).size() > 1 && Replicas.isFirstAlive(view, partition)) {
+                if (view.ring().replicasOf(partition).size() > 1 && isFirstAlive(view, partition)) {
                     own.add(new RepairTarget(map, partition));
                 }
             }
@@ -93,11 +94,11 @@ final class RepairTargets {
                 || hasEnded(target, Outcome.FAILED, nowMicros, intervalMicros / RETRIES_IN_INTERVAL)) {
             return false;
         }
-        List<?> alive = Replicas.others(view, target.partition()).stream()
+        List<?> alive = view.otherReplicas(target.partition()).stream()
                 .filter(view::isAlive)
                 .toList();
         if (alive.size() == view.ring().replicasOf(target.partition()).size() - 1) {
-            return Replicas.areSettled(view, target.partition());
+            return view.isSettled(target.partition());
         }
         return !alive.isEmpty() && !hasEnded(target, Outcome.PARTIAL, nowMicros, halfMicros);
     }
@@ -140,5 +141,15 @@ final class RepairTargets {
     List<Long> lastMicros(List<RepairTarget> own) {
         long nowMicros = seams.clock().wallMicros();
         return own.stream().map(target -> lastMicros(target, nowMicros)).toList();
+    }
+
+    /** The first replica that is alive: it compares the partition with the others. */
+    private static boolean isFirstAlive(ClusterView view, int partition) {
+        for (NodeId replica : view.ring().replicasOf(partition)) {
+            if (view.isAlive(replica)) {
+                return replica.equals(view.self());
+            }
+        }
+        return false;
     }
 }
