@@ -161,8 +161,10 @@ final class CallTrace {
         public static void main(String[] arguments) {
             // The debugger makes calls slow: timers must not fire in most of them.
             try (RealCluster cluster = RealCluster.of(3)
-                    .configure(builder ->
-                            builder.gossipInterval(Duration.ofSeconds(5)).speculativeDelay(Duration.ofSeconds(1)))
+                    .configure(builder -> builder.gossipInterval(Duration.ofSeconds(5))
+                            .suspicionThreshold(30)
+                            .operationTimeout(Duration.ofMinutes(1))
+                            .speculativeDelay(Duration.ofSeconds(30)))
                     .open()) {
                 KvMap<String, String> map = cluster.member(0).store().map("rooms", String.class, String.class);
                 map.with(ConsistencyLevel.ALL).set("first", "teaches the map to the replicas");
