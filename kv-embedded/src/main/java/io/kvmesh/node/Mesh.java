@@ -3,30 +3,38 @@ package io.kvmesh.node;
 import io.kvmesh.api.Durability;
 import io.kvmesh.api.JoinRejectedException;
 import io.kvmesh.api.KvConfig;
-import io.kvmesh.api.MemberState;
+import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.api.StoreException;
 import io.kvmesh.api.StreamInfo;
-import io.kvmesh.api.TrafficInfo;
+import io.kvmesh.coordinator.Coordinator;
+import io.kvmesh.hint.HintLimits;
+import io.kvmesh.hint.HintedHandoff;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.membership.Membership;
 import io.kvmesh.membership.MembershipConfig;
 import io.kvmesh.membership.Place;
 import io.kvmesh.metadata.NodeStore;
+import io.kvmesh.metadata.NodeStoreCopy;
 import io.kvmesh.metadata.NodeStoreException;
 import io.kvmesh.model.HybridClock;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
+import io.kvmesh.repair.AntiEntropy;
 import io.kvmesh.repair.Bootstrap;
 import io.kvmesh.repair.Briefings;
 import io.kvmesh.repair.CatchUp;
+import io.kvmesh.repair.DamageRepair;
 import io.kvmesh.repair.DirectoryHistory;
+import io.kvmesh.repair.ForgettableDeletions;
 import io.kvmesh.repair.GivingUp;
 import io.kvmesh.repair.HandOver;
+import io.kvmesh.repair.MerkleService;
 import io.kvmesh.repair.Rebuild;
 import io.kvmesh.repair.RepairHistory;
 import io.kvmesh.repair.RepairSeams;
 import io.kvmesh.replica.MapLists;
 import io.kvmesh.replica.Replica;
+import io.kvmesh.replica.ReplicaService;
 import io.kvmesh.replica.RingFence;
 import io.kvmesh.replica.Settler;
 import io.kvmesh.ring.Attendance;
@@ -39,43 +47,39 @@ import io.kvmesh.runtime.RandomSource;
 import io.kvmesh.runtime.Signal;
 import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.transport.Hello;
-import io.kvmesh.transport.Messenger;
 import io.kvmesh.transport.MessengerLimits;
 import io.kvmesh.transport.PeerAddress;
 import io.kvmesh.transport.PeerId;
 import io.kvmesh.transport.PeerMessenger;
-import io.kvmesh.transport.PeerSessions;
 import io.kvmesh.transport.Transport;
 import java.io.IOException;
-import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.List;
-import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
-import java.util.Set;
-import java.util.TreeMap;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
-import java.util.function.ToLongFunction;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * This member's part in a mesh: transport, messenger, membership and node store, and their start and end. Safe for any
- * thread; start and close are called by one thread.
+ * A member's part in a mesh: all that a store which is alone does without. Safe for any thread; one thread starts and
+ * closes it.
+ *
+ * <ol>
+ *   <li>The constructor makes the parts, which register their handlers. No socket is open yet.
+ *   <li>{@link #start} binds the address, joins the ring, and starts the work in the background.
+ *   <li>{@link #awaitReads} fetches what the member lacks after a loss of power or an absence.
+ *   <li>Each view that the membership publishes goes to the parts that move data.
+ *   <li>{@link #close} lets the others agree to go on without this member, ends the work, and says goodbye.
+ * </ol>
  */
-final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoCloseable {
+final class Mesh implements Membership.Listener {
     private static final Logger LOG = LoggerFactory.getLogger(Mesh.class);
-
-    /** How long a member that is alone waits for an answer of its seeds. */
-    private static final long SEED_ANSWER_NANOS = TimeUnit.SECONDS.toNanos(1);
-
-    /** For how long a reason is shown. One that lasts is told again every minute. */
-    private static final long REJECTION_NANOS = TimeUnit.MINUTES.toNanos(2);
 
     /** How long a member that is closed waits for the others to agree that they go on without it. */
     private static final long STEP_BACK_NANOS = TimeUnit.SECONDS.toNanos(2);
@@ -84,18 +88,13 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
     /** How long the opening waits until a member that was away counts again. Later that goes on in the background. */
     private static final long RETURN_NANOS = TimeUnit.SECONDS.toNanos(10);
 
+    private static final long HINTS_CLOSE_NANOS = TimeUnit.SECONDS.toNanos(5);
+
     private final KvConfig config;
     private final Environment environment;
-    private final RandomSource random;
-    private final Transport transport;
     private final PeerMessenger messenger;
     private final Membership membership;
-    private final Signal enoughMembers = new Signal();
     private final Signal left = new Signal();
-    /** Where nobody has answered yet, other than at this member's own address. */
-    private final Set<PeerAddress> silentSeeds = ConcurrentHashMap.newKeySet();
-
-    private final Signal seedsAnswered = new Signal();
 
     private final NodeId engineNode;
     private final RingFence fence;
@@ -105,18 +104,17 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
     private final GivingUp givingUp;
     private final Rebuild rebuild;
     private final Briefings briefings;
+    private final DamageRepair damageRepair;
+    private final HintedHandoff handoff;
+    private final AntiEntropy antiEntropy;
+    private final MemberClocks clocks;
+    private final Admission admission;
     private final Signal returned = new Signal();
     private final DirectoryHistory directoryHistory;
-    /** By address, each reason that kept this member and another one apart. Guarded by itself. */
-    private final Map<String, Rejection> rejections = new TreeMap<>();
-
-    private final Set<NodeId> silentPeers = ConcurrentHashMap.newKeySet();
     /** Whether the last view was of a merging member. Used on the control lane only. */
     private boolean merged;
 
     private volatile @Nullable NodeStore store;
-    /** Where another process was found that has this member's identity. */
-    private volatile @Nullable PeerAddress sameIdentity;
 
     private volatile @Nullable String superseded;
     private volatile @Nullable String unsaved;
@@ -127,36 +125,34 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
 
     private volatile boolean serving;
 
-    private record Rejection(String reason, long atNanos) {}
-
-    private Mesh(
+    Mesh(
             KvConfig config,
             Environment environment,
             StorageEngine engine,
-            Partitioner partitioner,
             Replica replica,
-            Jobs jobs,
+            HybridClock stamps,
             Settler settler) {
         this.config = config;
         this.environment = environment;
         this.fence = replica.fence();
-        this.random = environment.random().split();
+        RandomSource random = environment.random().split();
         this.engineNode = engine.nodeId();
         PeerId self = new PeerId(engine.nodeId(), engine.generation());
-        transport = environment.transports().create(config);
+        Transport transport = environment.transports().create(config);
+        admission = new Admission(config, environment, transport, this::membership);
         messenger = new PeerMessenger(
                 new Hello(config.cluster(), config.partitions(), self),
                 transport,
                 environment.clock(),
                 environment.scheduler(),
                 limits(config),
-                this);
+                admission);
         membership = new Membership(
                 MembershipConfig.of(config.gossipInterval().toNanos(), config.suspicionThreshold())
                         .removingAfter(config.removeAfter().toNanos())
                         .goingOnAloneAfter(config.goOnAloneAfter()),
                 self,
-                partitioner,
+                new Partitioner(config.partitions()),
                 Replication.of(config),
                 config.expectMembers(),
                 messenger,
@@ -165,6 +161,7 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
                 environment.scheduler(),
                 random.split(),
                 this);
+        Jobs jobs = new Jobs(environment.scheduler(), environment.clock(), environment.blocking());
         repairSeams = new RepairSeams(
                 engine, replica, messenger, this::view, environment.clock(), environment.scheduler(), jobs, settler);
         bootstrap = new Bootstrap(repairSeams, config.streamBytesPerSecond(), this::useStore, membership::streamed);
@@ -175,35 +172,79 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
         givingUp = new GivingUp(repairSeams, repairHistory, this::origin, membership::handedOver);
         briefings = new Briefings(repairSeams, this::isReady, membership::onAttendanceNews);
         new MapLists(engine, fence).register(messenger);
+        new ReplicaService(engine, stamps, environment.scheduler(), replica).register(messenger);
+        damageRepair = new DamageRepair(repairSeams);
+        handoff = newHandoff(engine, stamps, replica);
+        antiEntropy = newAntiEntropy(engine, stamps);
+        clocks = new MemberClocks(environment, messenger, this::view, stamps, config.gossipInterval());
     }
 
-    /** A mesh that is not started: handlers may still be registered. */
-    static Mesh create(
-            KvConfig config,
-            Environment environment,
-            StorageEngine engine,
-            Partitioner partitioner,
-            Replica replica,
-            Jobs jobs,
-            Settler settler) {
-        return new Mesh(config, environment, engine, partitioner, replica, jobs, settler);
+    private HintedHandoff newHandoff(StorageEngine engine, HybridClock stamps, Replica replica) {
+        // A hint must be gone before a tombstone of the same age is, by whichever clock.
+        long graceMicros = TimeUnit.NANOSECONDS.toMicros(config.gcGrace().toNanos()) - HybridClock.AHEAD_MICROS_MAX;
+        long windowMicros = TimeUnit.NANOSECONDS.toMicros(config.hintWindow().toNanos());
+        return new HintedHandoff(
+                engine.nodeId(),
+                engine,
+                messenger,
+                this::view,
+                stamps,
+                replica,
+                environment.clock(),
+                environment.scheduler(),
+                () -> environment.hintStores().open(config.directory()),
+                Math.max(0, Math.min(windowMicros, graceMicros)),
+                HintLimits.DEFAULT);
     }
 
-    Messenger messenger() {
+    /** The comparison with other replicas, which lets merges forget deletions, and the answers to theirs. */
+    private AntiEntropy newAntiEntropy(StorageEngine engine, HybridClock stamps) {
+        new MerkleService(repairSeams, repairHistory, directoryHistory).register();
+        ForgettableDeletions forgettable = new ForgettableDeletions(repairHistory, this::view, this::isNothingLeft);
+        // Where nobody else has, or will ever be asked for, what is deleted here, there is nothing to repair.
+        engine.repairedUntil((map, first, last) ->
+                hasOneCopyOfAll(view()) ? Long.MAX_VALUE : forgettable.repairedUntilMicros(map, first, last));
+        engine.pastForAll(() -> pastForAllMicros(view(), stamps));
+        return new AntiEntropy(
+                repairSeams, repairHistory, config.repairInterval().toNanos() / 1_000);
+    }
+
+    /** By the clocks of most members, and later than any that they accept. The epoch while these are not known. */
+    private static long pastForAllMicros(ClusterView view, HybridClock stamps) {
+        if (view.members().size() == 1 || hasOneCopyOfAll(view)) {
+            return stamps.nowMicros();
+        }
+        return stamps.isCompared() ? stamps.nowMicros() - 2 * HybridClock.AHEAD_MICROS_MAX : 0;
+    }
+
+    /** By the ring itself, since a member's settings may differ from it. */
+    private static boolean hasOneCopyOfAll(ClusterView view) {
+        RingState ring = view.ringState();
+        return ring != null && ring.replication().total() == 1;
+    }
+
+    Membership membership() {
+        return membership;
+    }
+
+    HintedHandoff handoff() {
+        return handoff;
+    }
+
+    AntiEntropy antiEntropy() {
+        return antiEntropy;
+    }
+
+    DamageRepair damageRepair() {
+        return damageRepair;
+    }
+
+    MemberClocks clocks() {
+        return clocks;
+    }
+
+    PeerMessenger messenger() {
         return messenger;
-    }
-
-    /** A coordinator met a replica that knows another state of the ring. */
-    void onOtherEpoch(NodeId from, RingEpoch theirs) {
-        membership.onOtherEpoch(from, theirs);
-    }
-
-    void leaveRing() {
-        membership.leaveRing();
-    }
-
-    void remove(NodeId node) {
-        membership.remove(node);
     }
 
     void goOnAlone() {
@@ -224,7 +265,7 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
     }
 
     /** Settles with the others that they go on without this member, if they need that and it does not take long. */
-    void stepBack(boolean hasOwnWrites) {
+    private void stepBack(boolean hasOwnWrites) {
         if (!serving) {
             return;
         }
@@ -242,19 +283,9 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
         return signal.isFired();
     }
 
-    /** What this member fetches, since it gains partitions. */
-    Optional<String> streaming() {
-        return bootstrap.progress();
-    }
-
     /** Where this member has from what it hands over. */
     private HandOver.Origin origin() {
         return view().isMerging() ? HandOver.Origin.OTHER_RING : HandOver.Origin.THIS_RING;
-    }
-
-    /** What this member hands over, since the ring gives it to others. */
-    Optional<String> givingUp() {
-        return givingUp.progress();
     }
 
     /** Whether nothing is stored here that is not this member's by the present state of the ring. */
@@ -262,30 +293,9 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
         return givingUp.isNothingLeft(view().epoch());
     }
 
-    /** What keeps this member from answering reads, as long as something does. */
-    Optional<String> rebuilding() {
-        return rebuild.progress();
-    }
-
-    RepairSeams repairSeams() {
-        return repairSeams;
-    }
-
-    RepairHistory repairHistory() {
-        return repairHistory;
-    }
-
-    DirectoryHistory directoryHistory() {
-        return directoryHistory;
-    }
-
-    /** How far this member is with that. */
+    /** How far this member is with fetching the partitions that it gains. */
     Optional<StreamInfo.Progress> streamProgress() {
         return bootstrap.streamProgress();
-    }
-
-    TrafficInfo traffic() {
-        return messenger.traffic();
     }
 
     ClusterView view() {
@@ -299,7 +309,7 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
      * @throws StoreException if the address cannot be bound, the node store cannot be read, or too few members appear
      * @throws JoinRejectedException if another member refused this one, and too few others appear
      */
-    void start(Supplier<List<String>> newOwnProblems) {
+    void start(Settler settler, Supplier<List<String>> newOwnProblems) {
         ownProblems = newOwnProblems;
         PeerAddress address = bind();
         boolean wasMember;
@@ -308,47 +318,24 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
         } catch (NodeStoreException e) {
             throw new StoreException(String.valueOf(e.getMessage()), e);
         }
-        awaitMembers(wasMember);
-        requireOwnIdentity(wasMember);
+        admission.await(wasMember);
         rebuild.start();
-    }
-
-    /**
-     * A copy of the directory of a member that is alone must not serve beside it: each would be a quorum of its own. In
-     * a larger ring the others keep the copy out.
-     */
-    private void requireOwnIdentity(boolean wasMember) {
-        boolean isAlone = view().ring().members().stream().allMatch(engineNode::equals);
-        if (!isAlone) {
-            return;
-        }
-        try {
-            if (wasMember && !silentSeeds.isEmpty()) {
-                // Otherwise it has looked for them before it founded its ring.
-                long deadlineNanos = environment.clock().monotonicNanos() + SEED_ANSWER_NANOS;
-                environment.blocking().await(seedsAnswered, deadlineNanos);
-            }
-        } catch (InterruptedException e) {
-            throw new StoreException("interrupted while waiting for other members", e);
-        }
-        PeerAddress other = sameIdentity;
-        if (other != null) {
-            throw new JoinRejectedException("the member at " + other + " has the identity of this one: the directory "
-                    + config.directory()
-                    + " is a copy of the other's, or the other way round; to add a member, start it"
-                    + " with an empty directory");
-        }
+        clocks.start();
+        // Both need the ring: a member that it lacks would not be asked, and hints for it would seem useless.
+        damageRepair.start();
+        handoff.start(settler);
+        antiEntropy.start();
     }
 
     /** Returns when this member answers reads, or is known to lack too much for that. */
-    void awaitReads(ToLongFunction<NodeId> hintsLeft) {
+    void awaitReads() {
         if (catchingUp) {
             rebuild.poweredMicros().ifPresent(this::catchUp);
         }
         directoryHistory.await(environment.blocking());
         catchingUp = false;
         serving = true;
-        briefings.start(hintsLeft);
+        briefings.start(handoff::hurry);
         membership.onAttendanceNews();
         if (isReturning(view()) && isReady()) {
             // So that the other member can be closed as soon as this one is open.
@@ -366,7 +353,7 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
     @Override
     public boolean isReady() {
         return serving
-                && rebuilding().isEmpty()
+                && rebuild.progress().isEmpty()
                 && repairSeams.engine().damages().all().isEmpty();
     }
 
@@ -377,7 +364,7 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
 
     @Override
     public boolean isSilent(NodeId node) {
-        return silentPeers.contains(node);
+        return admission.isSilent(node);
     }
 
     private void catchUp(long poweredMicros) {
@@ -403,7 +390,7 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
         briefings.load(opened);
         List<PeerAddress> seeds =
                 config.seeds().stream().map(PeerAddress::parse).toList();
-        seeds.stream().filter(seed -> !seed.equals(address)).forEach(silentSeeds::add);
+        seeds.stream().filter(seed -> !seed.equals(address)).forEach(admission::expectAnswerOf);
         // Others may ask for it, and say when partitions were compared, as soon as this member tells its place.
         repairHistory.load(opened, repairSeams.engine().maps());
         membership.start(address, Place.of(config), seeds, opened);
@@ -412,7 +399,7 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
     }
 
     /** Runs something with the node store on the control lane, soon; not at all once it is closed. */
-    void useStore(Consumer<NodeStore> action) {
+    private void useStore(Consumer<NodeStore> action) {
         environment.scheduler().schedule(Lane.CONTROL, 0, () -> {
             NodeStore opened = store;
             if (opened != null) {
@@ -421,69 +408,21 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
         });
     }
 
-    /** Says goodbye to the others, closes the transport, then the node store. */
-    @Override
-    public void close() {
+    /** Ends the work in the background, says goodbye to the others, closes the transport, then the node store. */
+    void close(Coordinator coordinator) {
+        stepBack(coordinator.hasWrittenLoosely());
+        clocks.close();
+        repairSeams.jobs().close();
+        await(handoff.close(), HINTS_CLOSE_NANOS);
+        antiEntropy.close();
+        // Before the connections end: callers are to learn that the store was closed, not that others failed.
+        coordinator.close();
         // The node store belongs to the control lane, so it is closed there.
         boolean accepted = environment.scheduler().offer(Lane.CONTROL, this::leave);
         if (!accepted) {
             leave();
         }
-        environment
-                .blocking()
-                .awaitInterrupted(
-                        left,
-                        environment.clock().monotonicNanos()
-                                + config.joinTimeout().toNanos());
-    }
-
-    @Override
-    public void onSession(PeerId peer, PeerAddress address) {
-        synchronized (rejections) {
-            rejections.remove(address.toString());
-        }
-        membership.onSession(peer, address);
-    }
-
-    private void onAnswer(PeerAddress asked) {
-        silentSeeds.remove(asked);
-        if (silentSeeds.isEmpty()) {
-            seedsAnswered.fire();
-        }
-    }
-
-    @Override
-    public void onOwnIdentity(PeerAddress address) {
-        sameIdentity = address;
-        onAnswer(address);
-    }
-
-    @Override
-    public void onFound(PeerAddress asked, NodeId node) {
-        onAnswer(asked);
-        membership.onFound(asked, node);
-        // Fewer members may be expected now.
-        fireIfEnough(view());
-    }
-
-    @Override
-    public void onSilent(NodeId peer) {
-        silentPeers.add(peer);
-    }
-
-    @Override
-    public void onSilenceOver(NodeId peer) {
-        silentPeers.remove(peer);
-    }
-
-    @Override
-    public void onRejected(PeerAddress address, String reason) {
-        onAnswer(address);
-        long nowNanos = environment.clock().monotonicNanos();
-        synchronized (rejections) {
-            forgetRejections(nowNanos);
-            rejections.put(address.toString(), new Rejection(reason, nowNanos));
-        }
+        await(left, config.joinTimeout().toNanos());
     }
 
     @Override
@@ -506,7 +445,7 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
             return "it answers no reads until it has what it lost with its power";
         }
         return Optional.ofNullable(unsaved)
-                .or(this::rebuilding)
+                .or(rebuild::progress)
                 .or(givingUp::hindrance)
                 .orElse("");
     }
@@ -532,33 +471,7 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
         if (serving && !isReturning(view)) {
             returned.fire();
         }
-        fireIfEnough(view);
-    }
-
-    private void fireIfEnough(ClusterView view) {
-        if (reaches(view)) {
-            enoughMembers.fire();
-        }
-    }
-
-    /** Whether the expected members serve; this one counts also while it fetches what it is to serve. */
-    private boolean reaches(ClusterView view) {
-        RingState ring = view.ringState();
-        if (ring == null || ring.phase() == RingState.Phase.FORMING) {
-            return false;
-        }
-        List<NodeId> voters = ring.voters();
-        // Nobody waits for members that the ring does without.
-        long witnesses = ring.witnesses().stream()
-                .filter(node -> !node.equals(engineNode) && (view.isAlive(node) || !voters.contains(node)))
-                .count();
-        long away = ring.attendance().away().keySet().stream()
-                .filter(node -> !view.isAlive(node))
-                .count();
-        int comes = view.ring().contains(engineNode) ? 0 : 1;
-        return view.solitude().isAlone()
-                || (view.servingCount() > 0
-                        && view.servingCount() + comes + witnesses + away >= membership.expectedMembers());
+        admission.onView(view);
     }
 
     @Override
@@ -581,36 +494,33 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
         LOG.error("{}", superseded);
     }
 
-    /** What is wrong with this member's part in the mesh beyond the state of the members. */
-    Optional<String> problem() {
-        return Optional.ofNullable(superseded)
+    @Override
+    public void onRejected(PeerAddress address, String reason) {
+        admission.onRejected(address, reason);
+    }
+
+    /** What is wrong with this member's connections, and which data it still has to move: a sentence for each. */
+    List<String> problems() {
+        Optional<String> worst = Optional.ofNullable(superseded)
                 .or(() -> Optional.ofNullable(unsaved))
-                .or(this::rejection)
-                .or(this::silence)
+                .or(admission::problem)
                 .or(briefings::problem);
-    }
-
-    private Optional<String> rejection() {
-        long nowNanos = environment.clock().monotonicNanos();
-        List<String> texts = new ArrayList<>();
-        synchronized (rejections) {
-            forgetRejections(nowNanos);
-            rejections.forEach((address, rejection) -> texts.add("with " + address + ": " + rejection.reason()));
-        }
-        return texts.isEmpty() ? Optional.empty() : Optional.of("no session " + String.join("; ", texts));
-    }
-
-    private Optional<String> silence() {
-        List<String> texts = view().members().values().stream()
-                .filter(member -> member.state() == MemberState.ALIVE && silentPeers.contains(member.node()))
-                .map(member -> "member " + member.node() + " at " + member.address()
-                        + " is alive but does not answer this one, which dials it anew")
+        String merging = view().isMerging() ? "merging into another ring: " : "";
+        return Stream.of(
+                        worst,
+                        rebuild.progress(),
+                        bootstrap.progress(),
+                        givingUp.progress().map(merging::concat))
+                .flatMap(Optional::stream)
                 .toList();
-        return texts.isEmpty() ? Optional.empty() : Optional.of(String.join("; ", texts));
     }
 
-    private void forgetRejections(long nowNanos) {
-        rejections.values().removeIf(rejection -> nowNanos - rejection.atNanos() > REJECTION_NANOS);
+    /** What this member belongs to, for the line that is logged at its start. */
+    String place() {
+        ClusterView current = view();
+        ClusterView.Member self = current.member(current.self());
+        return "cluster '" + config.cluster() + "' at " + (self == null ? "?" : self.address()) + ", "
+                + current.aliveCount() + " of " + current.members().size() + " members alive";
     }
 
     /** What this member remembers of the mesh, for a backup. */
@@ -619,10 +529,36 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
         if (opened == null) {
             throw new StoreException("this member has not joined its mesh yet");
         }
-        NodeStoreReading reading = new NodeStoreReading(opened);
+        AtomicReference<byte @Nullable []> known = new AtomicReference<>();
+        AtomicReference<@Nullable RuntimeException> failure = new AtomicReference<>();
+        Signal done = new Signal();
         // The node store belongs to the control lane.
-        boolean accepted = environment.scheduler().offer(Lane.CONTROL, reading);
-        return reading.await(environment, accepted, config.joinTimeout().toNanos());
+        boolean accepted = environment.scheduler().offer(Lane.CONTROL, () -> {
+            try {
+                known.set(NodeStoreCopy.encode(opened));
+            } catch (RuntimeException e) {
+                failure.set(e);
+            } finally {
+                done.fire();
+            }
+        });
+        if (!accepted) {
+            throw new StoreClosedException("the store is closed, or too busy to be backed up; try again");
+        }
+        try {
+            long deadlineNanos =
+                    environment.clock().monotonicNanos() + config.joinTimeout().toNanos();
+            if (!environment.blocking().await(done, deadlineNanos)) {
+                throw new StoreException("the node store was not read in time; try again");
+            }
+        } catch (InterruptedException e) {
+            throw new StoreException("interrupted while the node store was read", e);
+        }
+        RuntimeException cause = failure.get();
+        if (cause != null) {
+            throw new StoreException("the node store cannot be read: " + cause.getMessage(), cause);
+        }
+        return Objects.requireNonNull(known.get());
     }
 
     private PeerAddress bind() {
@@ -630,48 +566,6 @@ final class Mesh implements PeerSessions.Listener, Membership.Listener, AutoClos
             return messenger.start();
         } catch (IOException e) {
             throw new StoreException(String.valueOf(e.getMessage()), e);
-        }
-    }
-
-    /** Waits for a view of the control lane in any case: before that, the ring lacks the remembered members. */
-    private void awaitMembers(boolean wasMember) {
-        long deadlineNanos =
-                environment.clock().monotonicNanos() + config.joinTimeout().toNanos();
-        try {
-            if (environment.blocking().await(enoughMembers, deadlineNanos)) {
-                return;
-            }
-        } catch (InterruptedException e) {
-            throw new StoreException("interrupted while waiting for other members", e);
-        }
-        ClusterView known = membership.view();
-        int there = known.ringState() == null ? known.aliveCount() : known.servingCount();
-        String state = there + " of " + membership.expectedMembers()
-                + " expected members are alive and in the ring after "
-                + config.joinTimeout().toMillis() + " ms" + unknownHosts();
-        List<String> refused = rejectionTexts();
-        if (!refused.isEmpty()) {
-            throw new JoinRejectedException(
-                    "not admitted to cluster '" + config.cluster() + "': " + String.join("; ", refused) + "; " + state);
-        }
-        if (!wasMember) {
-            throw new StoreException(state + "; asked " + config.seeds()
-                    + ". Start the other members, or correct seeds or expectMembers.");
-        }
-        // A member that comes back serves what it has: the others may be the ones that are down.
-        LOG.warn("{}; going on, since this member was in the ring before", state);
-    }
-
-    private String unknownHosts() {
-        List<String> hosts = transport.unknownHosts();
-        return hosts.isEmpty() ? "" : "; no address is known of " + String.join(", ", hosts);
-    }
-
-    private List<String> rejectionTexts() {
-        synchronized (rejections) {
-            List<String> texts = new ArrayList<>();
-            rejections.forEach((address, rejection) -> texts.add(address + " refused: " + rejection.reason()));
-            return texts;
         }
     }
 

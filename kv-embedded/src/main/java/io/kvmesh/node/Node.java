@@ -10,10 +10,9 @@ import io.kvmesh.api.KvMap;
 import io.kvmesh.api.KvRateLimiter;
 import io.kvmesh.api.MapSpec;
 import io.kvmesh.api.StoreException;
+import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.coordinator.Coordinator;
 import io.kvmesh.coordinator.CoordinatorContext;
-import io.kvmesh.hint.HintLimits;
-import io.kvmesh.hint.HintedHandoff;
 import io.kvmesh.map.DistributedKvMap;
 import io.kvmesh.map.MapTools;
 import io.kvmesh.membership.ClusterView;
@@ -25,28 +24,21 @@ import io.kvmesh.model.Cell;
 import io.kvmesh.model.HybridClock;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
-import io.kvmesh.repair.AntiEntropy;
-import io.kvmesh.repair.DamageRepair;
-import io.kvmesh.repair.ForgettableDeletions;
-import io.kvmesh.repair.MerkleService;
-import io.kvmesh.repair.RepairHistory;
-import io.kvmesh.repair.RepairSeams;
+import io.kvmesh.model.NodeId;
 import io.kvmesh.replica.Replica;
-import io.kvmesh.replica.ReplicaService;
 import io.kvmesh.replica.RingFence;
 import io.kvmesh.replica.RingNews;
 import io.kvmesh.ring.Partitioner;
-import io.kvmesh.ring.RingState;
 import io.kvmesh.runtime.Clock;
-import io.kvmesh.runtime.Jobs;
 import io.kvmesh.runtime.Lane;
-import io.kvmesh.runtime.Signal;
 import io.kvmesh.storage.StorageConfig;
 import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.transport.Messenger;
+import io.kvmesh.transport.ReplyHandler;
+import io.kvmesh.transport.RequestHandler;
+import io.kvmesh.transport.Verb;
 import java.time.Duration;
 import java.util.List;
-import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
@@ -63,21 +55,18 @@ import org.slf4j.LoggerFactory;
  */
 public final class Node implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Node.class);
-    private static final long CLOSE_WAIT_NANOS = TimeUnit.SECONDS.toNanos(5);
     private static final long AGREEMENTS_LOOK_NANOS = TimeUnit.SECONDS.toNanos(8);
     private static final long COMPACTION_LOOK_NANOS = TimeUnit.MINUTES.toNanos(10);
 
     private final Environment environment;
     private final StorageEngine engine;
-    private final Jobs jobs;
+    /** Null in a store that is alone. */
     private final @Nullable Mesh mesh;
-    private final @Nullable DamageRepair repair;
-    private final @Nullable HintedHandoff handoff;
-    private final @Nullable AntiEntropy antiEntropy;
-    private final @Nullable MemberClocks clocks;
+
     private final Coordinator coordinator;
     private final MapRegistry maps;
     private final MapTools tools;
+    private final HealthCheck health;
     private final NodeAdmin admin;
 
     private final AtomicBoolean closed = new AtomicBoolean();
@@ -87,31 +76,22 @@ public final class Node implements AutoCloseable {
         this.engine = engine;
 
         Clock clock = environment.clock();
-        jobs = new Jobs(environment.scheduler(), clock, environment.blocking());
+
         HybridClock stamps = new HybridClock(clock, engine.timestampMicrosMax());
         Replica replica = new Replica(engine, new RingFence(), clock);
         Messenger messenger;
         Supplier<ClusterView> view;
         RingNews news;
         if (config.bindHost().isPresent()) {
-            Mesh created = Mesh.create(config, environment, engine, partitioner, replica, jobs, this::settle);
-            new ReplicaService(engine, stamps, environment.scheduler(), replica).register(created.messenger());
-            mesh = created;
-            messenger = created.messenger();
-            view = created::view;
-            news = created::onOtherEpoch;
-            repair = new DamageRepair(created.repairSeams());
-            handoff = handoff(config, environment, engine, messenger, view, stamps, replica);
-            antiEntropy = antiEntropy(config, created, stamps);
-            clocks = new MemberClocks(environment, messenger, view, stamps, config.gossipInterval());
+            mesh = new Mesh(config, environment, engine, replica, stamps, this::settle);
+            messenger = mesh.messenger();
+            view = mesh::view;
+            news = mesh.membership()::onOtherEpoch;
         } else {
             ClusterView alone =
                     ClusterView.alone(engine.nodeId(), partitioner, config.replicationFactor(), clock.wallMicros());
             mesh = null;
-            repair = null;
-            handoff = null;
-            antiEntropy = null;
-            clocks = null;
+
             messenger = new LoneMessenger();
             view = () -> alone;
             news = (from, theirs) -> {};
@@ -131,25 +111,17 @@ public final class Node implements AutoCloseable {
                         news,
                         config.operationTimeout().toNanos(),
                         config.speculativeDelay())
-                .with(handoff, config.durability() == Durability.SYNC);
+                .with(mesh == null ? null : mesh.handoff(), config.durability() == Durability.SYNC);
         coordinator = new Coordinator(context);
         maps = new MapRegistry(config, engine, coordinator, stamps, partitioner, closed::get);
         tools = new MapTools(clock, environment.blocking());
-        Mesh joined = mesh;
+        health = new HealthCheck(config, engine, environment.scheduler(), mesh, closed::get);
         admin = new NodeAdmin(
-                config,
                 engine,
-                environment.scheduler(),
-                jobs,
-                view,
-                maps,
-                new NodeCopies(environment, engine::copies, () -> knownMembers(config, joined)),
-                new DamageReport(engine, repair),
-                joined,
-                handoff,
-                antiEntropy,
-                clocks,
-                closed::get);
+                mesh,
+                health,
+                new RingAdmin(view, mesh, maps, closed::get),
+                new NodeCopies(environment, engine::copies, () -> knownMembers(config)));
     }
 
     /** The mesh is made before the coordinator, and calls this only once it is started. */
@@ -157,62 +129,10 @@ public final class Node implements AutoCloseable {
         coordinator.settle(map, key, candidate, listener);
     }
 
-    private static HintedHandoff handoff(
-            KvConfig config,
-            Environment environment,
-            StorageEngine engine,
-            Messenger messenger,
-            Supplier<ClusterView> view,
-            HybridClock stamps,
-            Replica replica) {
-        // A hint must be gone before a tombstone of the same age is, by whichever clock.
-        long graceMicros = TimeUnit.NANOSECONDS.toMicros(config.gcGrace().toNanos()) - HybridClock.AHEAD_MICROS_MAX;
-        long windowMicros = TimeUnit.NANOSECONDS.toMicros(config.hintWindow().toNanos());
-        return new HintedHandoff(
-                engine.nodeId(),
-                engine,
-                messenger,
-                view,
-                stamps,
-                replica,
-                environment.clock(),
-                environment.scheduler(),
-                () -> environment.hintStores().open(config.directory()),
-                Math.max(0, Math.min(windowMicros, graceMicros)),
-                HintLimits.DEFAULT);
-    }
-
-    /** The comparison with other replicas, which lets merges forget deletions, and the answers to theirs. */
-    private AntiEntropy antiEntropy(KvConfig config, Mesh joined, HybridClock stamps) {
-        RepairSeams seams = joined.repairSeams();
-        RepairHistory history = joined.repairHistory();
-        new MerkleService(seams, history, joined.directoryHistory()).register();
-        ForgettableDeletions forgettable = new ForgettableDeletions(history, joined::view, joined::isNothingLeft);
-        // Where nobody else has, or will ever be asked for, what is deleted here, there is nothing to repair.
-        engine.repairedUntil((map, first, last) ->
-                hasOneCopyOfAll(joined.view()) ? Long.MAX_VALUE : forgettable.repairedUntilMicros(map, first, last));
-        engine.pastForAll(() -> pastForAllMicros(joined.view(), stamps));
-        return new AntiEntropy(seams, history, config.repairInterval().toNanos() / 1_000);
-    }
-
-    /** By the clocks of most members, and later than any that they accept. The epoch while these are not known. */
-    private static long pastForAllMicros(ClusterView view, HybridClock stamps) {
-        if (view.members().size() == 1 || hasOneCopyOfAll(view)) {
-            return stamps.nowMicros();
-        }
-        return stamps.isCompared() ? stamps.nowMicros() - 2 * HybridClock.AHEAD_MICROS_MAX : 0;
-    }
-
-    /** By the ring itself, since a member's settings may differ from it. */
-    private static boolean hasOneCopyOfAll(ClusterView view) {
-        RingState ring = view.ringState();
-        return ring != null && ring.replication().total() == 1;
-    }
-
     /** What this member knows of its mesh; also if it is alone now, and was not always. */
-    private byte[] knownMembers(KvConfig config, @Nullable Mesh joined) {
-        if (joined != null) {
-            return joined.knownMembers();
+    private byte[] knownMembers(KvConfig config) {
+        if (mesh != null) {
+            return mesh.knownMembers();
         }
         if (!environment.files().exists(config.directory().resolve(SqliteNodeStore.FILE_NAME))) {
             return new byte[0];
@@ -252,7 +172,7 @@ public final class Node implements AutoCloseable {
             throw e;
         }
         try {
-            node.start(startNanos);
+            node.start(config, startNanos);
         } catch (RuntimeException e) {
             node.close();
             throw e;
@@ -308,22 +228,7 @@ public final class Node implements AutoCloseable {
     private void closeAll() {
         try {
             if (mesh != null) {
-                mesh.stepBack(coordinator.hasWrittenLoosely());
-            }
-            if (clocks != null) {
-                clocks.close();
-            }
-            jobs.close();
-            if (handoff != null) {
-                awaitEnd(handoff.close());
-            }
-            if (antiEntropy != null) {
-                antiEntropy.close();
-            }
-            if (mesh != null) {
-                // Before the connections end: callers are to learn that the store was closed, not that others failed.
-                coordinator.close();
-                mesh.close();
+                mesh.close(coordinator);
             }
         } finally {
             try {
@@ -339,28 +244,10 @@ public final class Node implements AutoCloseable {
         }
     }
 
-    private void awaitEnd(Signal end) {
-        environment.blocking().awaitInterrupted(end, environment.clock().monotonicNanos() + CLOSE_WAIT_NANOS);
-    }
-
-    private void start(long startNanos) {
+    private void start(KvConfig config, long startNanos) {
         engine.beforeOtherTypes(maps::onOtherTypes);
         if (mesh != null) {
-            mesh.start(admin::ownProblems);
-        }
-        if (clocks != null) {
-            clocks.start();
-        }
-        if (repair != null) {
-            // Not before the ring is known: a member that it lacks would not be asked.
-            repair.start();
-        }
-        if (handoff != null) {
-            // Nor this: hints for such a member would be taken for hints that nobody needs.
-            handoff.start(coordinator);
-        }
-        if (antiEntropy != null) {
-            antiEntropy.start();
+            mesh.start(coordinator, health::ownProblems);
         }
         environment
                 .scheduler()
@@ -371,10 +258,15 @@ public final class Node implements AutoCloseable {
                     .scheduler()
                     .job(Lane.CONTROL, "learning of maps", AGREEMENTS_LOOK_NANOS, this::refreshMaps)
                     .runAfter(AGREEMENTS_LOOK_NANOS);
-            mesh.awaitReads(Objects.requireNonNull(handoff)::hurry);
+            mesh.awaitReads();
         }
         long tookMillis = (environment.clock().monotonicNanos() - startNanos) / 1_000_000;
-        LOG.info("store {} is ready after {} ms, {}", engine.nodeId(), tookMillis, admin.place());
+        LOG.info(
+                "store {} is ready after {} ms, directory {}, {}",
+                engine.nodeId(),
+                tookMillis,
+                config.directory(),
+                mesh == null ? "alone" : mesh.place());
     }
 
     /** What other members choose for maps that are open here. */
@@ -391,5 +283,44 @@ public final class Node implements AutoCloseable {
             engine.compact();
         }
         return COMPACTION_LOOK_NANOS;
+    }
+
+    /** The messenger of a store that is alone: it has no peers, so there is nobody to send to. Stateless. */
+    private static final class LoneMessenger implements Messenger {
+
+        @Override
+        public void handle(Verb verb, RequestHandler handler) {}
+
+        @Override
+        public long begin(ReplyHandler handler, long deadlineNanos) {
+            throw noPeers();
+        }
+
+        @Override
+        public void end(long correlation) {}
+
+        @Override
+        public ByteWriter newRequest(Verb verb, long correlation, long deadlineNanos, int payloadBytes) {
+            throw noPeers();
+        }
+
+        @Override
+        public void send(NodeId to, ByteWriter request) {
+            throw noPeers();
+        }
+
+        @Override
+        public void sendOneWay(NodeId to, Verb verb, byte[] payload) {
+            throw noPeers();
+        }
+
+        @Override
+        public boolean hasSession(NodeId peer) {
+            return false;
+        }
+
+        private static IllegalStateException noPeers() {
+            return new IllegalStateException("a store that is alone has no peers to talk to");
+        }
     }
 }

@@ -111,15 +111,6 @@ public final class Jobs implements AutoCloseable {
         }
     }
 
-    /** The jobs of the member that fail again and again, on whichever lane: a sentence for each. */
-    public List<String> problems() {
-        List<String> problems = new ArrayList<>(0);
-        for (Job job : scheduler.jobs()) {
-            job.problem().ifPresent(problems::add);
-        }
-        return problems;
-    }
-
     /** Ends what runs where it waits, and starts nothing any more. Returns when nothing runs, within a bound. */
     @Override
     public void close() {

@@ -1,5 +1,6 @@
 package io.kvmesh.runtime;
 
+import java.util.ArrayList;
 import java.util.List;
 
 /**
@@ -54,6 +55,15 @@ public interface Scheduler extends AutoCloseable {
      */
     @Override
     void close();
+
+    /** The jobs of the member that fail again and again, on whichever lane: a sentence for each. */
+    default List<String> jobProblems() {
+        List<String> problems = new ArrayList<>(0);
+        for (Job job : jobs()) {
+            job.problem().ifPresent(problems::add);
+        }
+        return problems;
+    }
 
     /**
      * Has all the memory that its task needs to come to its lane, so that work which goes on by its timer does not end

@@ -1,0 +1,261 @@
+package io.kvmesh.node;
+
+import io.kvmesh.api.JoinRejectedException;
+import io.kvmesh.api.KvConfig;
+import io.kvmesh.api.MemberState;
+import io.kvmesh.api.StoreException;
+import io.kvmesh.membership.ClusterView;
+import io.kvmesh.membership.Membership;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.ring.RingState;
+import io.kvmesh.runtime.Signal;
+import io.kvmesh.transport.PeerAddress;
+import io.kvmesh.transport.PeerId;
+import io.kvmesh.transport.PeerSessions;
+import io.kvmesh.transport.Transport;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Lets the opening of a member wait for the others, and knows why a peer does not talk to it. Safe for any thread.
+ *
+ * <p>It hears of every session before the membership does.
+ */
+final class Admission implements PeerSessions.Listener {
+    private static final Logger LOG = LoggerFactory.getLogger(Mesh.class);
+
+    /** How long a member that is alone waits for an answer of its seeds. */
+    private static final long SEED_ANSWER_NANOS = TimeUnit.SECONDS.toNanos(1);
+
+    /** For how long a reason is shown. One that lasts is told again every minute. */
+    private static final long REJECTION_NANOS = TimeUnit.MINUTES.toNanos(2);
+
+    private final KvConfig config;
+    private final Environment environment;
+    private final Transport transport;
+    private final Supplier<Membership> membership;
+    private final Signal enoughMembers = new Signal();
+    /** Where nobody has answered yet, other than at this member's own address. */
+    private final Set<PeerAddress> silentSeeds = ConcurrentHashMap.newKeySet();
+
+    private final Signal seedsAnswered = new Signal();
+    /** By address, each reason that kept this member and another one apart. Guarded by itself. */
+    private final Map<String, Rejection> rejections = new TreeMap<>();
+
+    private final Set<NodeId> silentPeers = ConcurrentHashMap.newKeySet();
+    /** Where another process was found that has this member's identity. */
+    private volatile @Nullable PeerAddress sameIdentity;
+
+    private record Rejection(String reason, long atNanos) {}
+
+    /** @param membership is made later, since it needs the messenger that reports to this */
+    Admission(KvConfig config, Environment environment, Transport transport, Supplier<Membership> membership) {
+        this.config = config;
+        this.environment = environment;
+        this.transport = transport;
+        this.membership = membership;
+    }
+
+    void expectAnswerOf(PeerAddress seed) {
+        silentSeeds.add(seed);
+    }
+
+    /** Whether a member answers none of this member's requests, although others may hear it. */
+    boolean isSilent(NodeId node) {
+        return silentPeers.contains(node);
+    }
+
+    /** Which peers refuse this member or do not answer it; empty if there are none. */
+    Optional<String> problem() {
+        return rejection().or(this::silence);
+    }
+
+    /**
+     * Returns when the expected members are alive, or this member may serve without them.
+     *
+     * @param wasMember whether an earlier run of this member was in a ring
+     */
+    void await(boolean wasMember) {
+        awaitMembers(wasMember);
+        requireOwnIdentity(wasMember);
+    }
+
+    /** Waits for a view of the control lane in any case: before that, the ring lacks the remembered members. */
+    private void awaitMembers(boolean wasMember) {
+        long deadlineNanos =
+                environment.clock().monotonicNanos() + config.joinTimeout().toNanos();
+        try {
+            if (environment.blocking().await(enoughMembers, deadlineNanos)) {
+                return;
+            }
+        } catch (InterruptedException e) {
+            throw new StoreException("interrupted while waiting for other members", e);
+        }
+        ClusterView known = membership.get().view();
+        int there = known.ringState() == null ? known.aliveCount() : known.servingCount();
+        String state = there + " of " + membership.get().expectedMembers()
+                + " expected members are alive and in the ring after "
+                + config.joinTimeout().toMillis() + " ms" + unknownHosts();
+        List<String> refused = rejectionTexts();
+        if (!refused.isEmpty()) {
+            throw new JoinRejectedException(
+                    "not admitted to cluster '" + config.cluster() + "': " + String.join("; ", refused) + "; " + state);
+        }
+        if (!wasMember) {
+            throw new StoreException(state + "; asked " + config.seeds()
+                    + ". Start the other members, or correct seeds or expectMembers.");
+        }
+        // A member that comes back serves what it has: the others may be the ones that are down.
+        LOG.warn("{}; going on, since this member was in the ring before", state);
+    }
+
+    /**
+     * A copy of the directory of a member that is alone must not serve beside it: each would be a quorum of its own. In
+     * a larger ring the others keep the copy out.
+     */
+    private void requireOwnIdentity(boolean wasMember) {
+        ClusterView view = membership.get().view();
+        boolean isAlone = view.ring().members().stream().allMatch(view.self()::equals);
+        if (!isAlone) {
+            return;
+        }
+        try {
+            if (wasMember && !silentSeeds.isEmpty()) {
+                // Otherwise it has looked for them before it founded its ring.
+                long deadlineNanos = environment.clock().monotonicNanos() + SEED_ANSWER_NANOS;
+                environment.blocking().await(seedsAnswered, deadlineNanos);
+            }
+        } catch (InterruptedException e) {
+            throw new StoreException("interrupted while waiting for other members", e);
+        }
+        PeerAddress other = sameIdentity;
+        if (other != null) {
+            throw new JoinRejectedException("the member at " + other + " has the identity of this one: the directory "
+                    + config.directory()
+                    + " is a copy of the other's, or the other way round; to add a member, start it"
+                    + " with an empty directory");
+        }
+    }
+
+    @Override
+    public void onSession(PeerId peer, PeerAddress address) {
+        synchronized (rejections) {
+            rejections.remove(address.toString());
+        }
+        membership.get().onSession(peer, address);
+    }
+
+    private void onAnswer(PeerAddress asked) {
+        silentSeeds.remove(asked);
+        if (silentSeeds.isEmpty()) {
+            seedsAnswered.fire();
+        }
+    }
+
+    @Override
+    public void onOwnIdentity(PeerAddress address) {
+        sameIdentity = address;
+        onAnswer(address);
+    }
+
+    @Override
+    public void onFound(PeerAddress asked, NodeId node) {
+        onAnswer(asked);
+        membership.get().onFound(asked, node);
+        // Fewer members may be expected now.
+        onView(membership.get().view());
+    }
+
+    @Override
+    public void onSilent(NodeId peer) {
+        silentPeers.add(peer);
+    }
+
+    @Override
+    public void onSilenceOver(NodeId peer) {
+        silentPeers.remove(peer);
+    }
+
+    @Override
+    public void onRejected(PeerAddress address, String reason) {
+        onAnswer(address);
+        long nowNanos = environment.clock().monotonicNanos();
+        synchronized (rejections) {
+            forgetRejections(nowNanos);
+            rejections.put(address.toString(), new Rejection(reason, nowNanos));
+        }
+    }
+
+    void onView(ClusterView view) {
+        if (reaches(view)) {
+            enoughMembers.fire();
+        }
+    }
+
+    /** Whether the expected members serve; this one counts also while it fetches what it is to serve. */
+    private boolean reaches(ClusterView view) {
+        RingState ring = view.ringState();
+        if (ring == null || ring.phase() == RingState.Phase.FORMING) {
+            return false;
+        }
+        List<NodeId> voters = ring.voters();
+        // Nobody waits for members that the ring does without.
+        long witnesses = ring.witnesses().stream()
+                .filter(node -> !node.equals(view.self()) && (view.isAlive(node) || !voters.contains(node)))
+                .count();
+        long away = ring.attendance().away().keySet().stream()
+                .filter(node -> !view.isAlive(node))
+                .count();
+        int comes = view.ring().contains(view.self()) ? 0 : 1;
+        return view.solitude().isAlone()
+                || (view.servingCount() > 0
+                        && view.servingCount() + comes + witnesses + away
+                                >= membership.get().expectedMembers());
+    }
+
+    private Optional<String> rejection() {
+        long nowNanos = environment.clock().monotonicNanos();
+        List<String> texts = new ArrayList<>();
+        synchronized (rejections) {
+            forgetRejections(nowNanos);
+            rejections.forEach((address, rejection) -> texts.add("with " + address + ": " + rejection.reason()));
+        }
+        return texts.isEmpty() ? Optional.empty() : Optional.of("no session " + String.join("; ", texts));
+    }
+
+    private Optional<String> silence() {
+        List<String> texts = membership.get().view().members().values().stream()
+                .filter(member -> member.state() == MemberState.ALIVE && silentPeers.contains(member.node()))
+                .map(member -> "member " + member.node() + " at " + member.address()
+                        + " is alive but does not answer this one, which dials it anew")
+                .toList();
+        return texts.isEmpty() ? Optional.empty() : Optional.of(String.join("; ", texts));
+    }
+
+    private void forgetRejections(long nowNanos) {
+        rejections.values().removeIf(rejection -> nowNanos - rejection.atNanos() > REJECTION_NANOS);
+    }
+
+    private String unknownHosts() {
+        List<String> hosts = transport.unknownHosts();
+        return hosts.isEmpty() ? "" : "; no address is known of " + String.join(", ", hosts);
+    }
+
+    private List<String> rejectionTexts() {
+        synchronized (rejections) {
+            List<String> texts = new ArrayList<>();
+            rejections.forEach((address, rejection) -> texts.add(address + " refused: " + rejection.reason()));
+            return texts;
+        }
+    }
+}

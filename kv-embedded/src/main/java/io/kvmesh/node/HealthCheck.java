@@ -1,0 +1,270 @@
+package io.kvmesh.node;
+
+import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.api.Health;
+import io.kvmesh.api.KvConfig;
+import io.kvmesh.api.MemberState;
+import io.kvmesh.api.Watch;
+import io.kvmesh.membership.ClusterView;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.ring.Replication;
+import io.kvmesh.ring.Ring;
+import io.kvmesh.ring.RingMember;
+import io.kvmesh.ring.RingState;
+import io.kvmesh.runtime.Scheduler;
+import io.kvmesh.storage.Damage;
+import io.kvmesh.storage.StorageEngine;
+import io.kvmesh.transport.Messenger;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Says in sentences what is wrong with a member and its mesh, and whether the member may be stopped. Safe for any
+ * thread.
+ *
+ * <p>Each part knows its own problems. This class asks them, the worst first: the disk and the jobs, the clocks, the
+ * connections, the ring, and what other members say of themselves.
+ */
+final class HealthCheck {
+    /** More damaged tables than this are only counted. */
+    private static final int TABLES_MAX = 10;
+
+    private final KvConfig config;
+    private final StorageEngine engine;
+    private final Scheduler scheduler;
+    private final @Nullable Mesh mesh;
+    private final BooleanSupplier closed;
+    private final HealthWatches watches;
+
+    /** @param mesh null in a store that is alone */
+    HealthCheck(
+            KvConfig config, StorageEngine engine, Scheduler scheduler, @Nullable Mesh mesh, BooleanSupplier closed) {
+        this.config = config;
+        this.engine = engine;
+        this.scheduler = scheduler;
+        this.mesh = mesh;
+        this.closed = closed;
+        watches = new HealthWatches(
+                this::health, scheduler, config.gossipInterval().toNanos());
+    }
+
+    Watch watch(Consumer<Health> listener) {
+        return watches.add(listener);
+    }
+
+    /** See {@link io.kvmesh.api.Admin#isSafe()}. A store that is alone holds the only replica of its keys. */
+    boolean isSafe() {
+        if (mesh == null) {
+            return false;
+        }
+        ClusterView current = mesh.view();
+        RingState ring = current.ringState();
+        if (ring == null || ring.phase() != RingState.Phase.STEADY) {
+            return false;
+        }
+        boolean complete = ring.isPair()
+                || current.ring().members().size() >= current.ring().replicationFactor();
+        // After a cut a member may be alive by what others tell, before this one has dialled it again.
+        Messenger messenger = mesh.messenger();
+        boolean allAlive = current.ring().members().stream()
+                .allMatch(node -> node.equals(current.self()) || (current.isAlive(node) && messenger.hasSession(node)));
+        Set<NodeId> clocksOff = mesh.clocks().findings().off();
+        // A member whose own clock is off can be stopped: the others agree.
+        return complete
+                && allAlive
+                && (ring.isPair()
+                        ? clocksOff.stream().allMatch(current.self()::equals)
+                        : canDoWithout(current, clocksOff))
+                && health(List.of()).status() == Health.Status.OK;
+    }
+
+    /**
+     * Whether all partitions that this member holds have a quorum of replicas among the others that are alive.
+     *
+     * @param clocksOff members that may refuse the writes of others, and so do not count
+     */
+    private static boolean canDoWithout(ClusterView view, Set<NodeId> clocksOff) {
+        Ring ring = view.ring();
+        for (int partition = 0; partition < ring.partitioner().partitions(); partition++) {
+            List<NodeId> replicas = ring.replicasOf(partition);
+            int others = 0;
+            for (NodeId replica : replicas) {
+                boolean counts = !replica.equals(view.self()) && !clocksOff.contains(replica);
+                others += counts && view.isAlive(replica) ? 1 : 0;
+            }
+            if (replicas.contains(view.self()) && others < ConsistencyLevel.QUORUM.required(replicas.size())) {
+                return false;
+            }
+        }
+        return true;
+    }
+
+    Health health() {
+        return health(mesh == null ? List.of() : mesh.clocks().findings().problems());
+    }
+
+    private Health health(List<String> ofClocks) {
+        if (closed.getAsBoolean()) {
+            return new Health(Health.Status.CLOSED, List.of("the store is closed"));
+        }
+        List<String> problems = ownProblems();
+        Health.Status worst = engine.readOnlyReason().isEmpty() ? Health.Status.OK : Health.Status.READ_ONLY;
+        problems.addAll(ofClocks);
+        addMeshProblems(problems);
+        Health.Status status = worst == Health.Status.OK && !problems.isEmpty() ? Health.Status.DEGRADED : worst;
+        return new Health(status, problems);
+    }
+
+    /** What is wrong with this member's disk and its work in the background, the worst first. */
+    List<String> ownProblems() {
+        List<String> problems = new ArrayList<>();
+        if (closed.getAsBoolean()) {
+            return problems;
+        }
+        engine.readOnlyReason().ifPresent(reason -> problems.add("writes are refused: " + reason));
+        problems.addAll(damageProblems());
+        problems.addAll(scheduler.jobProblems());
+        engine.mergeProblem().ifPresent(problems::add);
+        if (mesh != null) {
+            mesh.handoff().problem().ifPresent(problems::add);
+        }
+        return problems;
+    }
+
+    /** A store that is alone on purpose is not degraded for having no peers. */
+    private void addMeshProblems(List<String> problems) {
+        if (mesh == null) {
+            return;
+        }
+        problems.addAll(mesh.problems());
+        ClusterView current = mesh.view();
+        RingState ring = current.ringState();
+        if (ring != null && ring.phase() == RingState.Phase.DISSOLVED) {
+            problems.add("this member's ring was dissolved into an older one, of which too few members are alive");
+        }
+        if (ring != null && ring.isChanging()) {
+            problems.add("the ring is changing: " + ring);
+        }
+
+        if (!current.absence().isEmpty()) {
+            problems.add(current.absence());
+        }
+        replacementProblem(config, current).ifPresent(problems::add);
+        addReplicationProblems(current, config, problems);
+        int withoutQuorum = RingAdmin.infoOf(current).withoutQuorum();
+        if (withoutQuorum > 0) {
+            problems.add(withoutQuorum + " of " + current.ring().partitioner().partitions()
+                    + " partitions have too few living replicas for a quorum");
+        }
+        for (ClusterView.Member member : current.members().values()) {
+            // One that was taken out of the ring, or has left it, is missed by nobody.
+            boolean isMissed = ring == null || ring.standing(member.node()) != null;
+            if (isMissed && member.state() != MemberState.ALIVE) {
+                problems.add("member " + member.node() + " at " + member.address() + " is " + member.state());
+            } else if (member.state() == MemberState.ALIVE && !member.trouble().isEmpty()) {
+                problems.add("member " + member.node() + " at " + member.address() + " says: " + member.trouble());
+            }
+        }
+    }
+
+    /** A sentence for each damaged table. */
+    private List<String> damageProblems() {
+        List<Damage> damages = engine.damages().all();
+        List<String> problems = new ArrayList<>();
+        for (Damage damage : damages.subList(0, Math.min(damages.size(), TABLES_MAX))) {
+            problems.add(damage.reason() + "; " + remedy(damage));
+        }
+        if (damages.size() > TABLES_MAX) {
+            problems.add((damages.size() - TABLES_MAX) + " more tables are damaged");
+        }
+        return problems;
+    }
+
+    private String remedy(Damage damage) {
+        if (mesh == null) {
+            return "no other member has these keys: restore them from a backup, or give them up with"
+                    + " Admin.giveUpDamaged()";
+        }
+        String obstacle = mesh.damageRepair().obstacle(damage);
+        return obstacle == null
+                ? "other replicas answer for these keys until they are repaired"
+                : "other replicas answer for these keys; their repair waits: " + obstacle;
+    }
+
+    /**
+     * Tells why a new member does not get the place of the one that it is to replace.
+     *
+     * <p>A sentence; empty if nothing stands in the way, or this member has its place.
+     */
+    private static Optional<String> replacementProblem(KvConfig config, ClusterView view) {
+        RingState ring = view.ringState();
+        if (config.replaces().isEmpty() || ring == null || ring.standing(view.self()) != null) {
+            return Optional.empty();
+        }
+        NodeId replaced = NodeId.parse(config.replaces().get());
+        if (ring.standing(replaced) == null) {
+            return Optional.of("this member waits for the place of member " + replaced
+                    + ", which is not in the ring: its members are "
+                    + ring.seats().keySet()
+                    + "; correct the setting replaces, or leave it out");
+        }
+        if (ring.witnesses().contains(replaced) != (config.weight() == 0)) {
+            return Optional.of("this member cannot take the place of member " + replaced
+                    + ": only one of them is a witness; correct the setting weight or replaces");
+        }
+        return view.isAlive(replaced)
+                ? Optional.of("this member waits for the place of member " + replaced
+                        + ", which is alive: stop that one, or correct the setting replaces")
+                : Optional.empty();
+    }
+
+    /**
+     * Tells where keys are stored less often, or by another rule, than this member's settings ask for.
+     *
+     * <p>The ring goes by the settings of its founder.
+     */
+    private static void addReplicationProblems(ClusterView view, KvConfig config, List<String> problems) {
+        Replication asked = Replication.of(config);
+        RingState state = view.ringState();
+        if (state != null && !state.replication().equals(asked)) {
+            problems.add("the settings of this member ask for replication " + asked + ", but the ring was founded with "
+                    + state.replication() + ", which holds; set it so on this member");
+        }
+        Replication replication = view.ring().replication();
+        if (replication.isPerDataCenter()) {
+            replication
+                    .byDataCenter()
+                    .forEach((name, copies) ->
+                            addIfTooFew(membersIn(view, name), copies, " in data centre " + name, problems));
+        } else if (state == null || !isPairByChoice(state, config)) {
+            addIfTooFew(view.ring().members().size(), replication.total(), "", problems);
+        }
+    }
+
+    /** Two members are no shortage with the default of three copies, unless more members are expected. */
+    private static boolean isPairByChoice(RingState state, KvConfig config) {
+        return state.isPair()
+                && state.replication().total() <= 3
+                && config.expectMembers() <= state.seats().size();
+    }
+
+    private static void addIfTooFew(int members, int copies, String where, List<String> problems) {
+        if (members < copies) {
+            problems.add("keys are stored " + members + " times instead of " + copies + where
+                    + ", since the ring has no more members" + (where.isEmpty() ? "" : " there"));
+        }
+    }
+
+    private static int membersIn(ClusterView view, String dataCenter) {
+        int members = 0;
+        for (RingMember member : view.ring().membersByNode().values()) {
+            members += member.dataCenter().equals(dataCenter) ? 1 : 0;
+        }
+        return members;
+    }
+}

@@ -1,0 +1,252 @@
+package io.kvmesh.node;
+
+import io.kvmesh.api.MemberInfo;
+import io.kvmesh.api.MemberStanding;
+import io.kvmesh.api.RingInfo;
+import io.kvmesh.api.RingInfo.PartitionInfo;
+import io.kvmesh.api.StoreClosedException;
+import io.kvmesh.api.StoreException;
+import io.kvmesh.api.StreamInfo;
+import io.kvmesh.membership.ClusterView;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.ring.Ring;
+import io.kvmesh.ring.RingChange;
+import io.kvmesh.ring.RingMember;
+import io.kvmesh.ring.RingState;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/** Shows members and ring to an operator, and passes the operator's decisions about them on. Safe for any thread. */
+final class RingAdmin {
+    private static final long MICROS_PER_MILLI = 1_000L;
+
+    private final Supplier<ClusterView> view;
+    private final @Nullable Mesh mesh;
+    private final MapRegistry maps;
+    private final BooleanSupplier closed;
+
+    /** @param mesh null in a store that is alone */
+    RingAdmin(Supplier<ClusterView> view, @Nullable Mesh mesh, MapRegistry maps, BooleanSupplier closed) {
+        this.view = view;
+        this.mesh = mesh;
+        this.maps = maps;
+        this.closed = closed;
+    }
+
+    List<MemberInfo> members() {
+        ClusterView current = view.get();
+        List<MemberInfo> members = new ArrayList<>();
+        for (ClusterView.Member member : current.members().values()) {
+            RingMember place = place(current, member.node());
+            members.add(new MemberInfo(
+                    member.node().toString(),
+                    member.address().toString(),
+                    member.state(),
+                    standing(current, member.node()),
+                    place == null ? "" : place.dataCenter(),
+                    place == null ? "" : place.rack(),
+                    member.stateSinceMicros() / MICROS_PER_MILLI,
+                    current.ring().tokensOf(member.node()).size(),
+                    current.ring().ownership(member.node()),
+                    member.node().equals(current.self())));
+        }
+        return members;
+    }
+
+    private static @Nullable RingMember place(ClusterView current, NodeId node) {
+        RingState ring = current.ringState();
+        RingState.Seat seat = ring == null ? null : ring.seats().get(node);
+        return seat == null ? current.ring().member(node) : seat.member();
+    }
+
+    /** What a member has that left, or was taken out, others fetch from it or get from it. */
+    private boolean hasToHandOver(ClusterView current, NodeId node) {
+        RingState ring = current.ringState();
+        return mesh != null
+                && node.equals(current.self())
+                && ring != null
+                && ring.phase() != RingState.Phase.FORMING
+                && !mesh.isNothingLeft();
+    }
+
+    private MemberStanding standing(ClusterView current, NodeId node) {
+        RingState ring = current.ringState();
+        RingState.Standing standing = ring == null ? null : ring.standing(node);
+        if (standing == null && hasToHandOver(current, node)) {
+            return MemberStanding.LEAVING;
+        }
+        if (standing == null) {
+            // A store that is alone has its ring for itself.
+            return ring == null && current.ring().contains(node) ? MemberStanding.MEMBER : MemberStanding.NONE;
+        }
+        return switch (standing) {
+            case MEMBER ->
+                current.isAlive(node) && isAway(current, node) ? MemberStanding.JOINING : MemberStanding.MEMBER;
+            case JOINING -> MemberStanding.JOINING;
+            case LEAVING, REMOVED -> MemberStanding.LEAVING;
+        };
+    }
+
+    List<String> replicasOf(String map, Object key) {
+        int partition = maps.locate(Objects.requireNonNull(map, "map"), Objects.requireNonNull(key, "key"))
+                .partition();
+        return view.get().ring().replicasOf(partition).stream()
+                .map(NodeId::toString)
+                .toList();
+    }
+
+    List<String> away() {
+        ClusterView current = view.get();
+        return current.ring().members().stream()
+                .filter(node -> isAway(current, node))
+                .map(NodeId::toString)
+                .toList();
+    }
+
+    private static boolean isAway(ClusterView current, NodeId node) {
+        return current.solitude().isAlone()
+                ? !node.equals(current.self()) && current.ring().contains(node)
+                : current.attendance().away().containsKey(node);
+    }
+
+    void goOnAlone() {
+        if (closed.getAsBoolean()) {
+            throw new StoreClosedException("the store is closed");
+        }
+        requireMesh().goOnAlone();
+    }
+
+    void leave() {
+        requireMesh().membership().leaveRing();
+    }
+
+    void removeMember(String nodeId) {
+        Mesh joined = requireMesh();
+        ClusterView current = view.get();
+        RingState ring = current.ringState();
+        Set<NodeId> seated = ring == null ? Set.of() : ring.seats().keySet();
+        if (ring == null
+                || (!ring.voters().contains(current.self())
+                        && !current.solitude().isAlone())) {
+            throw new StoreException("this member has no vote in the ring; ask one that has: " + seated);
+        }
+        for (NodeId node : seated) {
+            if (node.toString().equals(Objects.requireNonNull(nodeId, "nodeId")) && !node.equals(current.self())) {
+                if (current.isAlive(node)) {
+                    throw new IllegalArgumentException(
+                            "member " + nodeId + " is alive: let it leave, or stop it first");
+                }
+                joined.membership().remove(node);
+                return;
+            }
+        }
+        throw new IllegalArgumentException("no other member of the ring is '" + nodeId + "': they are " + seated);
+    }
+
+    private Mesh requireMesh() {
+        Mesh joined = mesh;
+        if (joined == null) {
+            throw new StoreException("this store is alone: it has no ring");
+        }
+        return joined;
+    }
+
+    RingInfo info() {
+        return infoOf(view.get());
+    }
+
+    List<StreamInfo> streams() {
+        return mesh == null ? List.of() : streams(view.get(), mesh.streamProgress());
+    }
+
+    static RingInfo infoOf(ClusterView view) {
+        RingState state = view.ringState();
+        List<PartitionInfo> under = underReplicated(view);
+        int withoutQuorum = 0;
+        int unreachable = 0;
+        for (PartitionInfo partition : under) {
+            List<NodeId> counting = view.counting().replicasOf(partition.partition());
+            withoutQuorum += alive(view, counting) < quorum(counting.size()) ? 1 : 0;
+            unreachable += partition.alive() == 0 ? 1 : 0;
+        }
+        under.sort(Comparator.comparingInt(PartitionInfo::alive).thenComparingInt(PartitionInfo::partition));
+        return new RingInfo(
+                state == null ? "" : String.format("%016x", state.epoch().lineage()),
+                state == null ? 0 : state.epoch().number(),
+                phase(view),
+                view.ring().partitioner().partitions(),
+                view.ring().replicationFactor(),
+                under.size(),
+                withoutQuorum,
+                unreachable,
+                under.subList(0, Math.min(under.size(), RingInfo.PARTITIONS_LISTED_MAX)));
+    }
+
+    private static RingInfo.Phase phase(ClusterView view) {
+        RingState state = view.ringState();
+        if (state == null) {
+            // A store that is alone has its ring for itself.
+            return view.ring().members().isEmpty() ? RingInfo.Phase.NONE : RingInfo.Phase.STEADY;
+        }
+        return switch (state.phase()) {
+            case FORMING -> RingInfo.Phase.FORMING;
+            case STEADY -> RingInfo.Phase.STEADY;
+            case STREAMING -> RingInfo.Phase.STREAMING;
+            case SWITCHED -> RingInfo.Phase.SWITCHED;
+            case DISSOLVED -> RingInfo.Phase.DISSOLVED;
+        };
+    }
+
+    private static List<PartitionInfo> underReplicated(ClusterView view) {
+        Ring ring = view.ring();
+        boolean allAreAlive = ring.members().stream().allMatch(view::isAlive);
+        List<PartitionInfo> under = new ArrayList<>();
+        for (int partition = 0; partition < ring.partitioner().partitions(); partition++) {
+            List<NodeId> replicas = ring.replicasOf(partition);
+            int alive = allAreAlive ? replicas.size() : alive(view, replicas);
+            if (alive < ring.replicationFactor()) {
+                under.add(new PartitionInfo(
+                        partition, replicas.stream().map(NodeId::toString).toList(), alive));
+            }
+        }
+        return under;
+    }
+
+    /** @param local how far this member is, if it fetches something */
+    private static List<StreamInfo> streams(ClusterView view, Optional<StreamInfo.Progress> local) {
+        RingState state = view.ringState();
+        RingChange change = view.ringChange();
+        if (state == null || change == null || state.phase() != RingState.Phase.STREAMING) {
+            return List.of();
+        }
+        List<StreamInfo> streams = new ArrayList<>();
+        for (NodeId gainer : change.gainers()) {
+            int gained = 0;
+            for (int partition = 0; partition < view.ring().partitioner().partitions(); partition++) {
+                gained += change.fetches(gainer, partition) ? 1 : 0;
+            }
+            streams.add(
+                    new StreamInfo(gainer.toString(), gained, gainer.equals(view.self()) ? local : Optional.empty()));
+        }
+        return streams;
+    }
+
+    private static int alive(ClusterView view, List<NodeId> replicas) {
+        int alive = 0;
+        for (NodeId replica : replicas) {
+            alive += view.isAlive(replica) ? 1 : 0;
+        }
+        return alive;
+    }
+
+    private static int quorum(int replicas) {
+        return replicas / 2 + 1;
+    }
+}
