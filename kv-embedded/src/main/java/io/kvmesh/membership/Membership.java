@@ -1,8 +1,14 @@
 package io.kvmesh.membership;
 
+import io.kvmesh.api.MemberState;
 import io.kvmesh.api.StoreException;
 import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.MalformedBytesException;
+import io.kvmesh.gossip.Farewell;
+import io.kvmesh.gossip.GossipCodec;
+import io.kvmesh.gossip.GossipConfig;
+import io.kvmesh.gossip.GossipMessage.Probe;
+import io.kvmesh.gossip.Place;
 import io.kvmesh.metadata.NodeStore;
 import io.kvmesh.metadata.NodeStore.KnownPeer;
 import io.kvmesh.metadata.NodeStoreException;
@@ -24,6 +30,7 @@ import io.kvmesh.transport.Verb;
 import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.List;
+import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
@@ -65,7 +72,7 @@ public final class Membership implements PeerSessions.Listener {
      *     name no other member
      */
     public Membership(
-            MembershipConfig config,
+            GossipConfig config,
             PeerId self,
             Partitioner partitioner,
             Replication replication,
@@ -92,10 +99,10 @@ public final class Membership implements PeerSessions.Listener {
                 listener);
         this.view =
                 new ClusterView(self.node(), RingViews.none(partitioner, replication), false, null, new TreeMap<>());
-        handle(Verb.GOSSIP_DIGEST, GossipCodec::decodeDigest, ControlLoop::onDigest);
-        handle(Verb.GOSSIP_DELTA, GossipCodec::decodeDelta, ControlLoop::onDelta);
-        handle(Verb.GOSSIP_DELTA_BACK, GossipCodec::decodeDelta, ControlLoop::onDelta);
-        handle(Verb.PING, GossipCodec::decodeProbe, ControlLoop::onProbe);
+        handle(Verb.GOSSIP_DIGEST, GossipCodec::decodeDigest, ControlLoop::onGossip);
+        handle(Verb.GOSSIP_DELTA, GossipCodec::decodeDelta, ControlLoop::onGossip);
+        handle(Verb.GOSSIP_DELTA_BACK, GossipCodec::decodeDelta, ControlLoop::onGossip);
+        handle(Verb.PING, GossipCodec::decodeProbe, ControlLoop::onGossip);
         handle(Verb.RING, RingCodec::decodeMessage, ControlLoop::onRing);
     }
 
@@ -252,9 +259,11 @@ public final class Membership implements PeerSessions.Listener {
     public void close(Runnable then) {
         if (closed.compareAndSet(false, true)) {
             onLane(() -> {
-                Farewell begun = new Farewell(seams, then);
+                Farewell begun = new Farewell(seams.ofGossip(), then);
                 farewell = begun;
-                begun.begin(view.members().values());
+                SortedMap<NodeId, MemberState> states = new TreeMap<>();
+                view.members().forEach((node, member) -> states.put(node, member.state()));
+                begun.begin(states);
             });
         }
     }
@@ -301,7 +310,7 @@ public final class Membership implements PeerSessions.Listener {
             running.catchUp();
             action.accept(running);
         } else {
-            Invariants.check(beforeStart.size() < MembershipConfig.MEMBERS_MAX, "too many events before the start");
+            Invariants.check(beforeStart.size() < GossipConfig.MEMBERS_MAX, "too many events before the start");
             beforeStart.add(() -> whenStarted(action));
         }
     }

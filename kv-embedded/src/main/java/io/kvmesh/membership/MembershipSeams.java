@@ -1,5 +1,7 @@
 package io.kvmesh.membership;
 
+import io.kvmesh.gossip.GossipConfig;
+import io.kvmesh.gossip.GossipSeams;
 import io.kvmesh.ring.Partitioner;
 import io.kvmesh.ring.Replication;
 import io.kvmesh.runtime.Clock;
@@ -11,7 +13,7 @@ import io.kvmesh.transport.PeerSessions;
 
 /** What the parts of the membership of one member share. Immutable. */
 record MembershipSeams(
-        MembershipConfig config,
+        GossipConfig config,
         PeerId self,
         Partitioner partitioner,
         Replication replication,
@@ -21,4 +23,8 @@ record MembershipSeams(
         Clock clock,
         Scheduler scheduler,
         RandomSource random,
-        Membership.Listener listener) {}
+        Membership.Listener listener) {
+    GossipSeams ofGossip() {
+        return new GossipSeams(config, self, expectedMembers, messenger, sessions, clock, scheduler, random);
+    }
+}

@@ -3,6 +3,7 @@ package io.kvmesh.membership;
 import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.codec.MalformedBytesException;
+import io.kvmesh.gossip.EndpointState;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.ring.Attendance;

@@ -1,6 +1,10 @@
 package io.kvmesh.membership;
 
 import io.kvmesh.api.MemberState;
+import io.kvmesh.gossip.EndpointState;
+import io.kvmesh.gossip.RingNote;
+import io.kvmesh.gossip.Roster;
+import io.kvmesh.gossip.Seeds;
 import io.kvmesh.metadata.NodeStoreException;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
@@ -22,6 +26,7 @@ final class RingControl {
 
     private final MembershipSeams seams;
     private final Roster roster;
+    private final ViewBuilder views;
     private final RingKeeper keeper;
     private final RingVoter voter;
     private final RingProposer proposer;
@@ -37,15 +42,17 @@ final class RingControl {
     private record Difference(NodeId from, RingEpoch theirs, RingEpoch own) {}
 
     /** @param seeds where other members may be found */
-    RingControl(MembershipSeams seams, Roster roster, RingRecords records, RingVote saved, Seeds seeds) {
+    RingControl(
+            MembershipSeams seams, Roster roster, ViewBuilder views, RingRecords records, RingVote saved, Seeds seeds) {
         this.seams = seams;
         this.roster = roster;
-        keeper = new RingKeeper(seams, roster, records);
+        this.views = views;
+        keeper = new RingKeeper(seams, roster, views, records);
         voter = new RingVoter(seams, records, saved);
         proposer = new RingProposer(seams.self(), this::send, this::onDecided);
         merger = new RingMerger(seams, roster, keeper);
-        rollCall = new RollCall(seams, roster, records);
-        steward = new RingSteward(seams, roster, seeds, keeper, proposer, merger, rollCall);
+        rollCall = new RollCall(seams, roster, views, records);
+        steward = new RingSteward(seams, roster, views, seeds, keeper, proposer, merger, rollCall);
         founder = new RingFounder(seams, roster, keeper, seeds);
     }
 
@@ -99,10 +106,10 @@ final class RingControl {
     }
 
     private void callTheRoll() {
-        RingEpoch before = roster.rings().epoch();
+        RingEpoch before = views.rings().epoch();
         rollCall.look();
         steward.look();
-        if (!before.equals(roster.rings().epoch())) {
+        if (!before.equals(views.rings().epoch())) {
             // This member has decided by itself.
             rollCall.look();
         }
@@ -182,7 +189,7 @@ final class RingControl {
 
     private @Nullable EndpointState laterOf(RingState state) {
         EndpointState latest = null;
-        for (EndpointState other : roster.table().states()) {
+        for (EndpointState other : roster.endpoints()) {
             RingNote note = other.ring();
             boolean later =
                     note.epoch().isAfter(state.epoch()) || (mayStandAgainst(state, note) && !founder.isGivenUp(note));
@@ -209,7 +216,7 @@ final class RingControl {
     /** A replica or coordinator that this member talked to acts by another state of the ring. */
     void onOtherEpoch(NodeId from, RingEpoch theirs) {
         RingState state = keeper.state();
-        if (!differences.add(new Difference(from, theirs, roster.rings().epoch()))) {
+        if (!differences.add(new Difference(from, theirs, views.rings().epoch()))) {
             return;
         }
         boolean other = state != null

@@ -1,6 +1,12 @@
 package io.kvmesh.membership;
 
 import io.kvmesh.api.MemberState;
+import io.kvmesh.gossip.EndpointState;
+import io.kvmesh.gossip.EndpointStatus;
+import io.kvmesh.gossip.Place;
+import io.kvmesh.gossip.RingNote;
+import io.kvmesh.gossip.Roster;
+import io.kvmesh.gossip.Seeds;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.ring.RingMember;
@@ -81,7 +87,7 @@ final class RingFounder {
             return;
         }
         int others = 0;
-        for (EndpointState other : roster.table().states()) {
+        for (EndpointState other : roster.endpoints()) {
             NodeId node = other.peer().node();
             boolean there = !node.equals(seams.self().node()) && roster.state(node) == MemberState.ALIVE;
             // One that was met and has not told anything yet may have a ring, or be about to found one.
@@ -108,14 +114,14 @@ final class RingFounder {
     }
 
     private boolean haveAllToldOfThemselves() {
-        return roster.table().states().stream().allMatch(state -> state.place() != null);
+        return roster.endpoints().stream().allMatch(state -> state.place() != null);
     }
 
     /** A member that knows of a ring; of several rings, one of the oldest. */
     @Nullable
     EndpointState ringOfAnother() {
         EndpointState best = null;
-        for (EndpointState other : roster.table().states()) {
+        for (EndpointState other : roster.endpoints()) {
             boolean knows = !other.ring().isNone() && other.ring().epoch().number() > 0 && !isGivenUp(other.ring());
             if (knows
                     && roster.state(other.peer().node()) == MemberState.ALIVE
@@ -138,7 +144,7 @@ final class RingFounder {
     }
 
     private void found() {
-        Place place = roster.table().self().place();
+        Place place = roster.self().place();
         if (place != null) {
             LOG.info("A new ring is founded, for {} members to begin with", seeds.expectedMembers());
             keeper.adopt(forming(place));
@@ -150,7 +156,7 @@ final class RingFounder {
      * it, and when there is an older ring, this one gives way to that.
      */
     private void foundAlone() {
-        Place place = roster.table().self().place();
+        Place place = roster.self().place();
         if (place != null) {
             LOG.info("This store was alone before, and becomes a ring of one member");
             List<Token> tokens = TokenAllocator.allocate(place.vnodes(), List.of(), seams.random());
@@ -161,7 +167,7 @@ final class RingFounder {
 
     /** Later than all rings that are known of. */
     private long foundedMicros() {
-        long latest = roster.table().states().stream()
+        long latest = roster.endpoints().stream()
                 .mapToLong(state -> state.ring().foundedMicros())
                 .max()
                 .orElse(0);

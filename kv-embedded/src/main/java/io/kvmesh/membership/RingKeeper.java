@@ -1,5 +1,9 @@
 package io.kvmesh.membership;
 
+import io.kvmesh.gossip.EndpointState;
+import io.kvmesh.gossip.EndpointStatus;
+import io.kvmesh.gossip.RingNote;
+import io.kvmesh.gossip.Roster;
 import io.kvmesh.metadata.NodeStoreException;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
@@ -24,6 +28,7 @@ final class RingKeeper {
 
     private final MembershipSeams seams;
     private final Roster roster;
+    private final ViewBuilder views;
     private final RingRecords records;
     /** The last states of other rings, in the order in which this member was told. */
     private final LinkedHashMap<Long, RingState> dissolved = new LinkedHashMap<>();
@@ -34,15 +39,16 @@ final class RingKeeper {
     /** Whether this member is without a seat and has handed over what it had. */
     private boolean free;
 
-    RingKeeper(MembershipSeams seams, Roster roster, RingRecords records) {
+    RingKeeper(MembershipSeams seams, Roster roster, ViewBuilder views, RingRecords records) {
         this.seams = seams;
         this.roster = roster;
+        this.views = views;
         this.records = records;
     }
 
     @Nullable
     RingState state() {
-        return roster.rings().state();
+        return views.rings().state();
     }
 
     /** What this member is to the ring; null without a seat. */
@@ -54,11 +60,11 @@ final class RingKeeper {
     /** Takes up the state of an earlier run. */
     void resume(SavedRing saved) {
         saved.dissolved().forEach(state -> dissolved.put(state.epoch().lineage(), state));
-        roster.merging(saved.merging());
-        roster.solitude(saved.solitude());
+        views.merging(saved.merging());
+        views.solitude(saved.solitude());
         RingState state = saved.state();
         if (state != null) {
-            use(roster.rings().then(state));
+            use(views.rings().then(state));
         }
     }
 
@@ -83,8 +89,8 @@ final class RingKeeper {
         if (!later && !first && !gives(known, next)) {
             return false;
         }
-        RingViews views = roster.rings().then(next);
-        return hasRoom(views) && take(known, next, views, false);
+        RingViews rings = views.rings().then(next);
+        return hasRoom(rings) && take(known, next, rings, false);
     }
 
     /**
@@ -95,12 +101,12 @@ final class RingKeeper {
     boolean moveTo(RingState older) {
         RingState known = state();
         Invariants.check(known != null && older.isOlderThan(known), "a member goes to an older ring only");
-        return take(known, older, roster.rings().then(older), true);
+        return take(known, older, views.rings().then(older), true);
     }
 
-    private boolean take(@Nullable RingState known, RingState next, RingViews views, boolean moves) {
+    private boolean take(@Nullable RingState known, RingState next, RingViews rings, boolean moves) {
         try {
-            if (moves && !roster.isMerging()) {
+            if (moves && !views.isMerging()) {
                 records.saveMerging(true);
             }
             if (next.phase() != Phase.FORMING) {
@@ -111,11 +117,11 @@ final class RingKeeper {
             return false;
         }
         if (moves) {
-            roster.merging(true);
+            views.merging(true);
             free = false;
         }
         logChange(known, next);
-        use(views);
+        use(rings);
         return true;
     }
 
@@ -145,7 +151,7 @@ final class RingKeeper {
     void abandonForming() {
         RingState known = state();
         if (known != null && known.phase() == Phase.FORMING) {
-            roster.use(RingViews.none(seams.partitioner(), known.replication()));
+            views.use(RingViews.none(seams.partitioner(), known.replication()));
             tell();
         }
     }
@@ -177,7 +183,7 @@ final class RingKeeper {
     /** From when all that this member brought from another ring is handed over, it is a member like any other. */
     private boolean endMerging() {
         RingState known = state();
-        if (!roster.isMerging()) {
+        if (!views.isMerging()) {
             return true;
         }
         if (known == null || !known.isServing() || !seams.listener().isNothingLeft(known.epoch())) {
@@ -185,7 +191,7 @@ final class RingKeeper {
         }
         try {
             records.saveMerging(false);
-            roster.merging(false);
+            views.merging(false);
             return true;
         } catch (NodeStoreException e) {
             LOG.debug("That nothing is left of another ring is saved later", e);
@@ -206,7 +212,7 @@ final class RingKeeper {
             return false;
         }
         NodeId founder = known.voters().get(0);
-        EndpointState told = roster.table().state(founder);
+        EndpointState told = roster.endpoint(founder);
         boolean givenUp = founder.equals(seams.self().node())
                 || (told != null
                         && told.ring().epoch().lineage() == other.epoch().lineage());
@@ -222,9 +228,9 @@ final class RingKeeper {
      * Whether this member has nothing left of partitions that it is about to get and fetch: that may be older than
      * their tombstones. What nobody else has stays, also all that it brought from another ring and has not handed over.
      */
-    private boolean hasRoom(RingViews views) {
-        RingChange change = views.change();
-        RingState state = views.state();
+    private boolean hasRoom(RingViews rings) {
+        RingChange change = rings.change();
+        RingState state = rings.state();
         if (change == null || state == null || state.phase() != Phase.STREAMING) {
             return true;
         }
@@ -241,17 +247,17 @@ final class RingKeeper {
         return !gains || seams.listener().onGaining(stale);
     }
 
-    private void use(RingViews views) {
-        roster.use(views);
+    private void use(RingViews rings) {
+        views.use(rings);
         tell();
     }
 
     private void tell() {
         RingState known = state();
-        roster.table().tell(EndpointState.RING, noteOf(known).encode());
-        EndpointStatus wanted = wanted(known, roster.table().self().status());
-        if (wanted != roster.table().self().status()) {
-            roster.table().tell(wanted);
+        roster.tell(EndpointState.RING, noteOf(known).encode());
+        EndpointStatus wanted = wanted(known, roster.self().status());
+        if (wanted != roster.self().status()) {
+            roster.tell(wanted);
         }
     }
 

@@ -1,6 +1,10 @@
 package io.kvmesh.membership;
 
 import io.kvmesh.api.MemberState;
+import io.kvmesh.gossip.EndpointState;
+import io.kvmesh.gossip.EndpointStatus;
+import io.kvmesh.gossip.RingNote;
+import io.kvmesh.gossip.Roster;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.ring.RingState;
@@ -67,7 +71,7 @@ final class RingMerger {
             return List.of();
         }
         List<NodeId> nodes = new ArrayList<>();
-        for (EndpointState other : roster.table().states()) {
+        for (EndpointState other : roster.endpoints()) {
             NodeId node = other.peer().node();
             boolean reachable =
                     roster.state(node) == MemberState.ALIVE && seams.messenger().hasSession(node);
@@ -107,7 +111,7 @@ final class RingMerger {
         if (own == null || own.phase() == RingState.Phase.FORMING || older.isEmpty()) {
             return false;
         }
-        boolean left = roster.table().self().status() == EndpointStatus.LEFT;
+        boolean left = roster.self().status() == EndpointStatus.LEFT;
         boolean free = own.phase() == RingState.Phase.DISSOLVED || keeper.standing() == null || hasLostMajority(own);
         RingState next = free && !left ? target() : null;
         if (next == null || !keeper.moveTo(next)) {
@@ -153,7 +157,7 @@ final class RingMerger {
     }
 
     private long lineageOf(NodeId node) {
-        EndpointState known = roster.table().state(node);
+        EndpointState known = roster.endpoint(node);
         return known == null ? 0 : known.ring().epoch().lineage();
     }
 
@@ -166,7 +170,7 @@ final class RingMerger {
     /** Whether a member has gone from this member's ring to an older one; it does not come back. */
     boolean isGone(NodeId node) {
         RingState own = keeper.state();
-        EndpointState known = roster.table().state(node);
+        EndpointState known = roster.endpoint(node);
         return own != null && known != null && isOlder(known.ring(), own);
     }
 

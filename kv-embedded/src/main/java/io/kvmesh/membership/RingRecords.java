@@ -3,7 +3,7 @@ package io.kvmesh.membership;
 import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.codec.MalformedBytesException;
-import io.kvmesh.membership.Departures.Departure;
+import io.kvmesh.gossip.Departures.Departure;
 import io.kvmesh.metadata.NodeStore;
 import io.kvmesh.metadata.NodeStoreException;
 import io.kvmesh.model.NodeId;

@@ -1,6 +1,11 @@
 package io.kvmesh.membership;
 
 import io.kvmesh.api.MemberState;
+import io.kvmesh.gossip.EndpointState;
+import io.kvmesh.gossip.EndpointStatus;
+import io.kvmesh.gossip.Place;
+import io.kvmesh.gossip.Roster;
+import io.kvmesh.gossip.Seeds;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.ring.Ring;
@@ -22,22 +27,26 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Proposes the next state of the ring when it is time for one. Confined to the control lane.
+ * Plans the next state of the ring, and proposes it. Confined to the control lane.
  *
- * <p>One member does this at a time, see {@link RingTurn}, so that two rarely disturb each other; if two do, the voters
- * decide for one. Nobody is needed for it: when it dies, the next one goes on where it was, since all that matters is
- * in the state and in what members tell by gossip.
+ * <p>One member plans at a time, so that two proposals rarely meet; if two do, Paxos decides for one. It is the turn of
+ * the living voter with the smallest identity. A voter that reaches too few others may still seem alive to all of them.
+ * So a member that is asked for its vote again and again, and hears of no decision, takes a turn as well.
+ *
+ * <p>When the planning member dies, the next one goes on: all that matters is in the ring's state and in gossip.
  */
 final class RingSteward {
     private static final Logger LOG = LoggerFactory.getLogger(Membership.class);
+    /** So many rounds of gossip others are waited for. */
+    private static final int PATIENCE_ROUNDS = 30;
 
     private final MembershipSeams seams;
     private final Roster roster;
+    private final ViewBuilder views;
     private final Seeds seeds;
     private final RingKeeper keeper;
     private final RingProposer proposer;
     private final RingMerger merger;
-    private final RingTurn turn;
     private final RollCall rollCall;
     /** Members that this one was told to take out of the ring. */
     private final SortedSet<NodeId> condemned = new TreeSet<>();
@@ -46,9 +55,14 @@ final class RingSteward {
     /** What this member had accepted when the round began. */
     private @Nullable RingState acceptedBefore;
 
+    private RingEpoch latest = RingEpoch.NONE;
+    private int roundsInState;
+    private int roundsOfVoting;
+
     RingSteward(
             MembershipSeams seams,
             Roster roster,
+            ViewBuilder views,
             Seeds seeds,
             RingKeeper keeper,
             RingProposer proposer,
@@ -57,11 +71,11 @@ final class RingSteward {
         this.rollCall = rollCall;
         this.seams = seams;
         this.roster = roster;
+        this.views = views;
         this.seeds = seeds;
         this.keeper = keeper;
         this.proposer = proposer;
         this.merger = merger;
-        this.turn = new RingTurn(seams, roster, merger);
     }
 
     /** Takes a member out of the ring of which somebody vouches that it is gone, as soon as it can be. */
@@ -78,7 +92,11 @@ final class RingSteward {
     void round(RingEpoch votedOn, @Nullable RingState accepted) {
         acceptedBefore = accepted;
         tried = List.of();
-        turn.round(votedOn);
+        RingEpoch known = views.rings().epoch();
+        boolean same = known.equals(latest);
+        latest = known;
+        roundsInState = same ? roundsInState + 1 : 0;
+        roundsOfVoting = same && votedOn.isAfter(known) ? roundsOfVoting + 1 : 0;
     }
 
     /** Looks whether there is something to propose. */
@@ -98,7 +116,7 @@ final class RingSteward {
                     .distinct()
                     .filter(this::isAlive)
                     .toList();
-            proposer.propose(vouched, left, left.size());
+            proposeTo(left, vouched);
             return;
         }
         if (!state.voters().contains(self())) {
@@ -113,7 +131,7 @@ final class RingSteward {
             removeCondemned(state);
         }
         // Who was told that members are gone can go on without them, where others cannot.
-        if (proposer.isBusy() || keeper.state() != state || (condemned.isEmpty() && !turn.isOwn(state))) {
+        if (proposer.isBusy() || keeper.state() != state || (condemned.isEmpty() && !isOwnTurn(state))) {
             return;
         }
         RingState older = state.isServing() ? merger.target() : null;
@@ -125,7 +143,7 @@ final class RingSteward {
         switch (state.phase()) {
             case FORMING -> formWith(state, candidates(state));
             case STEADY -> {
-                RingState attended = rollCall.nextProposal(state, turn.hadAllTime());
+                RingState attended = rollCall.nextProposal(state, hadAllTime());
                 if (attended != null) {
                     propose(state, attended);
                 } else if (rollCall.allowsMoves(state)) {
@@ -172,7 +190,7 @@ final class RingSteward {
     /** Living members that know this ring and want a seat in it. */
     private List<EndpointState> candidates(RingState state) {
         List<EndpointState> candidates = new ArrayList<>();
-        for (EndpointState other : roster.table().states()) {
+        for (EndpointState other : roster.endpoints()) {
             boolean wants = other.status() == EndpointStatus.JOINING
                     && other.ring().epoch().lineage() == state.epoch().lineage()
                     && other.place() != null
@@ -198,7 +216,7 @@ final class RingSteward {
         for (EndpointState candidate : List.copyOf(candidates)) {
             members.add(seated(candidate, ringOf(state, members)));
         }
-        members.add(seated(roster.table().self(), ringOf(state, members)));
+        members.add(seated(roster.self(), ringOf(state, members)));
         if (!members.stream().allMatch(RingMember::isWitness)) {
             propose(state, state.formed(members));
         }
@@ -267,7 +285,7 @@ final class RingSteward {
     private @Nullable NodeId firstLeaver(RingState state) {
         List<NodeId> witnesses = state.witnesses();
         for (NodeId node : state.seats().keySet()) {
-            EndpointState known = roster.table().state(node);
+            EndpointState known = roster.endpoint(node);
             // One that ended before it was out has taken its wish back.
             boolean wants = known != null
                     && isAlive(node)
@@ -326,7 +344,7 @@ final class RingSteward {
     }
 
     private void endStreaming(RingState state) {
-        RingChange change = roster.rings().change();
+        RingChange change = views.rings().change();
         if (change == null) {
             return;
         }
@@ -355,7 +373,7 @@ final class RingSteward {
     }
 
     private boolean hasFetched(NodeId gainer, RingState state) {
-        EndpointState known = roster.table().state(gainer);
+        EndpointState known = roster.endpoint(gainer);
         return known != null && known.ring().streamed().equals(state.changeEpoch());
     }
 
@@ -369,18 +387,18 @@ final class RingSteward {
 
     /** Whether a member is there, or may be back soon. */
     private boolean isExpected(NodeId node) {
-        long patienceNanos = RingTurn.PATIENCE_ROUNDS * seams.config().gossipIntervalNanos();
+        long patienceNanos = PATIENCE_ROUNDS * seams.config().gossipIntervalNanos();
         return isAlive(node) || (!condemned.contains(node) && roster.deadNanos(node) < patienceNanos);
     }
 
     private void finish(RingState state) {
-        RingChange change = roster.rings().change();
+        RingChange change = views.rings().change();
         if (change == null) {
             return;
         }
         // One that lives and cannot save the state does not learn it, and is refused by those who know it.
         boolean allKnow = state.seats().keySet().stream().allMatch(node -> !isAlive(node) || knows(node, state));
-        if (!allKnow && !turn.hadAllTime()) {
+        if (!allKnow && !hadAllTime()) {
             return;
         }
         // Who is gone for good answers nobody who goes by the old ring.
@@ -390,7 +408,7 @@ final class RingSteward {
     }
 
     private boolean knows(NodeId node, RingState state) {
-        EndpointState known = roster.table().state(node);
+        EndpointState known = roster.endpoint(node);
         return known != null
                 && known.ring().epoch().lineage() == state.epoch().lineage()
                 && known.ring().epoch().number() >= state.epoch().number();
@@ -442,5 +460,28 @@ final class RingSteward {
 
     private NodeId self() {
         return seams.self().node();
+    }
+
+    private boolean isOwnTurn(RingState state) {
+        return roundsOfVoting >= PATIENCE_ROUNDS || isFirstVoter(state);
+    }
+
+    /** Whether all had the time to learn the present state. */
+    private boolean hadAllTime() {
+        return latest.equals(views.rings().epoch()) && roundsInState >= PATIENCE_ROUNDS;
+    }
+
+    private boolean isFirstVoter(RingState state) {
+        for (NodeId voter : state.voters()) {
+            if (voter.equals(seams.self().node())) {
+                return true;
+            }
+            if (roster.state(voter) == MemberState.ALIVE
+                    && !merger.isGone(voter)
+                    && seams.messenger().hasSession(voter)) {
+                return false;
+            }
+        }
+        return false;
     }
 }

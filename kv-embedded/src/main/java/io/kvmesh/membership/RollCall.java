@@ -3,6 +3,9 @@ package io.kvmesh.membership;
 import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.MemberState;
 import io.kvmesh.api.StoreException;
+import io.kvmesh.gossip.AttendanceNote;
+import io.kvmesh.gossip.EndpointState;
+import io.kvmesh.gossip.Roster;
 import io.kvmesh.membership.Membership.Owed;
 import io.kvmesh.metadata.NodeStoreException;
 import io.kvmesh.model.NodeId;
@@ -52,6 +55,7 @@ final class RollCall {
 
     private final MembershipSeams seams;
     private final Roster roster;
+    private final ViewBuilder views;
     private final RingRecords records;
     private final NodeId self;
     /** Fires when this member may stop; null until it is being closed. */
@@ -63,9 +67,10 @@ final class RollCall {
     /** What was known of the other one of a pair when this member began to be alone. */
     private @Nullable EndpointState partnerBefore;
 
-    RollCall(MembershipSeams seams, Roster roster, RingRecords records) {
+    RollCall(MembershipSeams seams, Roster roster, ViewBuilder views, RingRecords records) {
         this.seams = seams;
         this.roster = roster;
+        this.views = views;
         this.records = records;
         this.self = seams.self().node();
     }
@@ -82,7 +87,7 @@ final class RollCall {
      * @throws StoreException if that is not needed, not possible, or cannot be saved
      */
     void goOnAlone() {
-        RingState state = roster.rings().state();
+        RingState state = views.rings().state();
         if (state == null || !state.isServing() || !state.holders().contains(self)) {
             throw new StoreException("this member holds no keys of a ring that it could go on with");
         }
@@ -92,7 +97,7 @@ final class RollCall {
             throw new StoreException("this member is not alone: it hears " + names(living)
                     + ". Admin.removeMember takes out members that do not come back.");
         }
-        Solitude before = roster.solitude();
+        Solitude before = views.solitude();
         long sinceMicros =
                 before.isAlone() ? before.sinceMicros() : seams.clock().wallMicros();
         if (!countingOthers(state).isEmpty()
@@ -107,7 +112,7 @@ final class RollCall {
 
     /** Does what needs no agreement, and tells the others where this member stands. */
     void look() {
-        RingState state = roster.rings().state();
+        RingState state = views.rings().state();
         if (state != null && state.isServing()) {
             lookAtSolitude(state);
         }
@@ -115,14 +120,14 @@ final class RollCall {
         AttendanceNote note = new AttendanceNote(
                 seams.listener().isReady(),
                 mayStop != null,
-                roster.solitude().isApart(),
+                views.solitude().isApart(),
                 owed == null ? RingEpoch.NONE : owed.epoch(),
                 owed == null ? List.of() : owed.members());
         if (!note.equals(noteOf(self))) {
-            roster.table().tell(EndpointState.ATTENDANCE, note.encode());
+            roster.tell(EndpointState.ATTENDANCE, note.encode());
         }
         String absence = state == null ? "" : describe(state);
-        if (roster.absence(absence) && mayStop == null && absence.endsWith(WAY_OUT)) {
+        if (views.absence(absence) && mayStop == null && absence.endsWith(WAY_OUT)) {
             LOG.warn("Calls are refused: {}", absence);
         }
         if (mayStop != null && !mayStop.isFired() && (state == null || !isWorthWaiting(state))) {
@@ -134,8 +139,8 @@ final class RollCall {
     private @Nullable Owed owed() {
         Owed owed = seams.listener().owed();
         return owed != null
-                        && owed.epoch().equals(roster.rings().epoch())
-                        && owed.solitude().equals(roster.solitude())
+                        && owed.epoch().equals(views.rings().epoch())
+                        && owed.solitude().equals(views.solitude())
                 ? owed
                 : null;
     }
@@ -143,7 +148,7 @@ final class RollCall {
     // Going on alone.
 
     private void lookAtSolitude(RingState state) {
-        Solitude solitude = roster.solitude();
+        Solitude solitude = views.solitude();
         if (solitude.isAlone()) {
             if (!isPartnerBehind(state)
                     && countingOthers(state).stream().anyMatch(node -> isMet(node) && isReady(node))) {
@@ -159,7 +164,7 @@ final class RollCall {
         if (partner == null) {
             return;
         }
-        EndpointState told = roster.table().state(partner);
+        EndpointState told = roster.endpoint(partner);
         if (told != null && told.place() != null) {
             partnerWasEven = !told.ring().epoch().isAfter(state.epoch())
                     && (!told.attendance().apart() || solitude.isApart());
@@ -195,7 +200,7 @@ final class RollCall {
         if (next.isAlone()) {
             LOG.warn("This member goes on alone. If another one does so too, the newer value of each key will stand");
         }
-        roster.solitude(next);
+        views.solitude(next);
         return true;
     }
 
@@ -210,7 +215,7 @@ final class RollCall {
 
     /** Whether a member has told of itself since this one is alone. */
     private boolean isMet(NodeId node) {
-        EndpointState told = roster.table().state(node);
+        EndpointState told = roster.endpoint(node);
         EndpointState before = partnerBefore;
         return isThere(node)
                 && told != null
@@ -229,7 +234,7 @@ final class RollCall {
                     && isReady(self)
                     && (roster.silentNanos(partner) >= missingNanos()
                             || seams.listener().isSilent(partner));
-            if (isLost || (roster.solitude().isAlone() && isMet(partner))) {
+            if (isLost || (views.solitude().isAlone() && isMet(partner))) {
                 return state.attended(
                         changing(state, List.of(partner), List.of()).finished());
             }
@@ -241,7 +246,7 @@ final class RollCall {
     /** The state that makes it certain that this member is alone, if somebody vouches that the others are gone. */
     @Nullable
     RingState vouchedProposal(RingState state, Predicate<NodeId> isGone) {
-        if (!roster.solitude().isAlone() || state.phase() != RingState.Phase.STEADY) {
+        if (!views.solitude().isAlone() || state.phase() != RingState.Phase.STEADY) {
             return null;
         }
         List<NodeId> others = countingOthers(state);
@@ -254,17 +259,17 @@ final class RollCall {
     private @Nullable Attendance withoutSelf(RingState state) {
         if (state.phase() != RingState.Phase.STEADY
                 || state.attendance().next() != null
-                || roster.solitude().isApart()
+                || views.solitude().isApart()
                 || sparedVotes(state) < 0) {
             return null;
         }
-        Ring before = roster.rings().counting();
+        Ring before = views.rings().counting();
         List<NodeId> withAllDown = state.holders().stream()
                 .filter(node -> node.equals(self) || !isStaying(node))
                 .toList();
         for (List<NodeId> going : List.of(withAllDown, List.of(self))) {
             Attendance changing = changing(state, going, List.of());
-            Ring after = roster.rings().ring().without(changing.finished().away());
+            Ring after = views.rings().ring().without(changing.finished().away());
             boolean helps = isVoteNeeded(state)
                     || neededIn(before)
                             .anyMatch(partition -> !after.replicasOf(partition).contains(self));
@@ -303,9 +308,9 @@ final class RollCall {
 
     /** Whether others need this member, which is being closed, and may soon be able to do without it. */
     private boolean isWorthWaiting(RingState state) {
-        Ring other = roster.rings().otherCounting();
+        Ring other = views.rings().otherCounting();
         boolean isNeeded = isVoteNeeded(state)
-                || neededIn(roster.rings().counting()).findAny().isPresent()
+                || neededIn(views.rings().counting()).findAny().isPresent()
                 || (other != null && neededIn(other).findAny().isPresent());
         List<NodeId> staying = state.seats().keySet().stream()
                 .filter(node -> isStaying(node) && !state.witnesses().contains(node))
@@ -315,7 +320,7 @@ final class RollCall {
         }
         return other != null
                 || (!state.attendance().misses(self)
-                        && (roster.solitude().isApart()
+                        && (views.solitude().isApart()
                                 || staying.stream()
                                         .anyMatch(node -> !isReady(node)
                                                 || state.attendance().misses(node))
@@ -360,10 +365,10 @@ final class RollCall {
     }
 
     private boolean isPossible(RingState state, Attendance changing) {
-        Ring after = roster.rings().ring().without(changing.finished().away());
+        Ring after = views.rings().ring().without(changing.finished().away());
         return state.isPair()
                 ? state.holders().stream().allMatch(this::isThere)
-                : new RingChange(roster.rings().counting(), after).hasQuorums(this::isThere);
+                : new RingChange(views.rings().counting(), after).hasQuorums(this::isThere);
     }
 
     /** Whether no living member has any of these left to brief under this state. */
@@ -390,7 +395,7 @@ final class RollCall {
     // What people are told.
 
     private String describe(RingState state) {
-        Solitude solitude = roster.solitude();
+        Solitude solitude = views.solitude();
         Attendance attendance = state.attendance();
         if (solitude.isAlone()) {
             return "this member stands alone since " + Instant.ofEpochSecond(solitude.sinceMicros() / 1_000_000)
@@ -448,7 +453,7 @@ final class RollCall {
     private String names(Collection<NodeId> nodes) {
         return nodes.stream()
                 .map(node -> {
-                    EndpointState told = roster.table().state(node);
+                    EndpointState told = roster.endpoint(node);
                     return "member " + node + (told == null ? "" : " at " + told.address());
                 })
                 .collect(Collectors.joining(" and "));
@@ -493,7 +498,7 @@ final class RollCall {
     }
 
     private AttendanceNote noteOf(NodeId node) {
-        EndpointState told = roster.table().state(node);
+        EndpointState told = roster.endpoint(node);
         return told == null ? AttendanceNote.NONE : told.attendance();
     }
 }

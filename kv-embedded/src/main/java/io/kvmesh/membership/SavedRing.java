@@ -1,5 +1,6 @@
 package io.kvmesh.membership;
 
+import io.kvmesh.gossip.Departures;
 import io.kvmesh.ring.RingState;
 import java.util.List;
 import org.jspecify.annotations.Nullable;

@@ -7,12 +7,12 @@ import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.api.StoreException;
 import io.kvmesh.api.StreamInfo;
 import io.kvmesh.coordinator.Coordinator;
+import io.kvmesh.gossip.GossipConfig;
+import io.kvmesh.gossip.Place;
 import io.kvmesh.hint.HintLimits;
 import io.kvmesh.hint.HintedHandoff;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.membership.Membership;
-import io.kvmesh.membership.MembershipConfig;
-import io.kvmesh.membership.Place;
 import io.kvmesh.metadata.NodeStore;
 import io.kvmesh.metadata.NodeStoreCopy;
 import io.kvmesh.metadata.NodeStoreException;
@@ -148,7 +148,7 @@ final class Mesh implements Membership.Listener {
                 limits(config),
                 admission);
         membership = new Membership(
-                MembershipConfig.of(config.gossipInterval().toNanos(), config.suspicionThreshold())
+                GossipConfig.of(config.gossipInterval().toNanos(), config.suspicionThreshold())
                         .removingAfter(config.removeAfter().toNanos())
                         .goingOnAloneAfter(config.goOnAloneAfter()),
                 self,

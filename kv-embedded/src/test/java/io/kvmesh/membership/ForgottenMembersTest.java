@@ -5,7 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.kvmesh.api.MemberState;
-import io.kvmesh.membership.Departures.Departure;
+import io.kvmesh.gossip.Departures.Departure;
+import io.kvmesh.gossip.GossipConfig;
 import io.kvmesh.metadata.NodeStore;
 import io.kvmesh.metadata.NodeStoreException;
 import io.kvmesh.metadata.sqlite.SqliteNodeStore;
@@ -249,7 +250,7 @@ class ForgottenMembersTest {
 
     @Test
     void timeAndBoundAreChecked() {
-        MembershipConfig config = MembershipConfig.of(SECOND, 8);
+        GossipConfig config = GossipConfig.of(SECOND, 8);
 
         assertThatThrownBy(() -> config.forgettingAfter(0)).hasMessageContaining("forgetAfterNanos 0 must be positive");
         assertThatThrownBy(() -> config.knowingAtMost(0)).hasMessageContaining("membersMax 0 must be 1 to 10000");

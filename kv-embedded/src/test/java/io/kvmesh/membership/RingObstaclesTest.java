@@ -3,6 +3,7 @@ package io.kvmesh.membership;
 import static io.kvmesh.membership.TestMesh.SECOND;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.kvmesh.gossip.Place;
 import io.kvmesh.ring.Replication;
 import io.kvmesh.ring.RingChange;
 import io.kvmesh.ring.RingState;

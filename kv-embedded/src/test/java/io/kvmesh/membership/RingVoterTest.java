@@ -2,6 +2,7 @@ package io.kvmesh.membership;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.kvmesh.gossip.GossipConfig;
 import io.kvmesh.membership.RingMessage.Kind;
 import io.kvmesh.metadata.NodeStore;
 import io.kvmesh.metadata.sqlite.SqliteNodeStore;
@@ -78,7 +79,7 @@ class RingVoterTest {
     private static RingVoter voter(NodeStore store) {
         TestMember ann = new TestMesh(1).create(1, 1);
         MembershipSeams seams = new MembershipSeams(
-                MembershipConfig.of(TestMesh.SECOND, 8.0),
+                GossipConfig.of(TestMesh.SECOND, 8.0),
                 ANN,
                 new Partitioner(8),
                 Replication.of(1),

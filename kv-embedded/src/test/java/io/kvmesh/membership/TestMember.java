@@ -3,6 +3,13 @@ package io.kvmesh.membership;
 import io.kvmesh.api.MemberState;
 import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.gossip.EndpointState;
+import io.kvmesh.gossip.GossipCodec;
+import io.kvmesh.gossip.GossipConfig;
+import io.kvmesh.gossip.GossipMessage.Delta;
+import io.kvmesh.gossip.GossipMessage.Field;
+import io.kvmesh.gossip.GossipMessage.StateDelta;
+import io.kvmesh.gossip.RingNote;
 import io.kvmesh.metadata.NodeStore;
 import io.kvmesh.metadata.NodeStoreException;
 import io.kvmesh.model.NodeId;
@@ -82,7 +89,7 @@ final class TestMember implements Messenger, PeerSessions, Clock, Scheduler, Mem
         this.index = index;
         this.id = new PeerId(TestMesh.id(index), generation);
         this.membership = new Membership(
-                MembershipConfig.of(TestMesh.SECOND, 8.0)
+                GossipConfig.of(TestMesh.SECOND, 8.0)
                         .removingAfter(mesh.removeAfterNanos)
                         .forgettingAfter(mesh.forgetAfterNanos)
                         .knowingAtMost(mesh.membersMax),

@@ -2,6 +2,8 @@ package io.kvmesh.membership;
 
 import io.kvmesh.api.MemberState;
 import io.kvmesh.codec.ByteReader;
+import io.kvmesh.gossip.GossipConfig;
+import io.kvmesh.gossip.Place;
 import io.kvmesh.metadata.NodeStore;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
@@ -25,7 +27,7 @@ import org.jspecify.annotations.Nullable;
  * Members on one thread under virtual time, on a network that delays, loses and cuts. One queue of events holds all
  * that happens. Not safe for several threads.
  */
-final class TestMesh {
+public final class TestMesh {
     static final long SECOND = 1_000_000_000L;
     static final long MILLI = 1_000_000L;
     static final int VNODES = 16;
@@ -36,8 +38,8 @@ final class TestMesh {
     int vnodes = VNODES;
     int expectedMembers = 2;
     long removeAfterNanos;
-    long forgetAfterNanos = MembershipConfig.FORGET_AFTER_NANOS;
-    int membersMax = MembershipConfig.MEMBERS_MAX;
+    long forgetAfterNanos = GossipConfig.FORGET_AFTER_NANOS;
+    int membersMax = GossipConfig.MEMBERS_MAX;
     /** Whether members that gain partitions have them at once, or never. */
     boolean streams = true;
 
@@ -75,7 +77,7 @@ final class TestMesh {
         }
     }
 
-    static NodeId id(int index) {
+    public static NodeId id(int index) {
         return new NodeId(0x1000L + index);
     }
 
@@ -83,7 +85,7 @@ final class TestMesh {
         return (int) (node.value() - 0x1000L);
     }
 
-    static PeerAddress address(int index) {
+    public static PeerAddress address(int index) {
         return new PeerAddress("10.0.0." + index, 7000);
     }
 
@@ -224,11 +226,11 @@ final class TestMesh {
         return addresses;
     }
 
-    static ByteReader reader(byte[] bytes) {
+    public static ByteReader reader(byte[] bytes) {
         return new ByteReader(bytes);
     }
 
-    static PeerId peer(int index, long generation) {
+    public static PeerId peer(int index, long generation) {
         return new PeerId(id(index), generation);
     }
 }

@@ -51,7 +51,8 @@ class ArchitectureTest {
                     row("metadata.sqlite", "metadata", "ring", "codec", "model", "runtime", "api"),
                     row("transport", "codec", "model", "runtime", "api"),
                     row("transport.jgroups", "transport", "codec", "model", "runtime", "api"),
-                    row("membership", "transport", "metadata", "ring", "codec", "model", "runtime", "api"),
+                    row("gossip", "transport", "metadata", "ring", "codec", "model", "runtime", "api"),
+                    row("membership", "gossip", "transport", "metadata", "ring", "codec", "model", "runtime", "api"),
                     row("replica", "storage", "transport", "codec", "model", "runtime", "api"),
                     row(
                             "hint",
@@ -99,6 +100,7 @@ class ArchitectureTest {
                             "hint",
                             "replica",
                             "membership",
+                            "gossip",
                             "transport",
                             "transport.jgroups",
                             "metadata",

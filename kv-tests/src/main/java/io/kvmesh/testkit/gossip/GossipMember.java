@@ -2,10 +2,10 @@ package io.kvmesh.testkit.gossip;
 
 import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.gossip.GossipConfig;
+import io.kvmesh.gossip.Place;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.membership.Membership;
-import io.kvmesh.membership.MembershipConfig;
-import io.kvmesh.membership.Place;
 import io.kvmesh.metadata.NodeStore;
 import io.kvmesh.metadata.NodeStoreException;
 import io.kvmesh.model.NodeId;
@@ -54,11 +54,11 @@ final class GossipMember implements Messenger, PeerSessions, Clock, Scheduler, M
         this.ring = ring;
         this.index = index;
         this.membership = new Membership(
-                MembershipConfig.of(GossipRing.ROUND_NANOS, SUSPICION_THRESHOLD),
+                GossipConfig.of(GossipRing.ROUND_NANOS, SUSPICION_THRESHOLD),
                 GossipRing.id(index),
                 new Partitioner(PARTITIONS),
                 Replication.of(REPLICATION_FACTOR),
-                MembershipConfig.MEMBERS_MAX,
+                GossipConfig.MEMBERS_MAX,
                 this,
                 this,
                 this,

@@ -2,7 +2,6 @@ package io.kvmesh.testkit.gossip;
 
 import ch.qos.logback.classic.Level;
 import ch.qos.logback.classic.Logger;
-import io.kvmesh.membership.Membership;
 import io.kvmesh.testkit.bench.UsageException;
 import java.io.PrintStream;
 import java.util.List;
@@ -38,7 +37,7 @@ public final class GossipProgram {
             out.print(GossipOptions.USAGE);
             return 0;
         }
-        Logger members = (Logger) LoggerFactory.getLogger(Membership.class);
+        Logger members = (Logger) LoggerFactory.getLogger("io.kvmesh");
         Level before = members.getLevel();
         // Each of a thousand members logs what it learns of each other one.
         members.setLevel(Level.WARN);

@@ -1,0 +1,106 @@
+package io.kvmesh.gossip;
+
+import io.kvmesh.api.MemberState;
+import io.kvmesh.gossip.GossipMessage.Probe;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.runtime.Lane;
+import io.kvmesh.transport.PeerId;
+import io.kvmesh.transport.Verb;
+import java.util.Map;
+import java.util.SortedMap;
+import java.util.SortedSet;
+import java.util.TreeSet;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * The last words of a member that stops, so that others need not find out by its silence. Confined to the control lane.
+ *
+ * <ol>
+ *   <li>Every member that is not dead gets a goodbye.
+ *   <li>Living members, and those that are just being met, get it again until they have answered. A frame that is not
+ *       sent yet when the transport closes is lost.
+ *   <li>The member stops when all these have answered, or after half a second. Frames to a peer arrive in order, so an
+ *       answer proves that whatever was sent there before the goodbye has arrived too.
+ * </ol>
+ */
+public final class Farewell {
+    public static final long PATIENCE_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
+    private static final long REPEAT_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
+
+    private final GossipSeams seams;
+    private final Runnable then;
+    private final long deadlineNanos;
+    private final SortedSet<NodeId> unanswered = new TreeSet<>();
+    private boolean over;
+
+    /** @param then what is done after the last word, once */
+    public Farewell(GossipSeams seams, Runnable then) {
+        this.seams = seams;
+        this.then = then;
+        this.deadlineNanos = seams.clock().monotonicNanos() + PATIENCE_NANOS;
+    }
+
+    /** @param members with their states, this member included */
+    public void begin(SortedMap<NodeId, MemberState> members) {
+        for (Map.Entry<NodeId, MemberState> member : members.entrySet()) {
+            NodeId node = member.getKey();
+            if (node.equals(seams.self().node()) || member.getValue() == MemberState.DEAD) {
+                continue;
+            }
+            // A suspect without a session is being met, and may have met this member already.
+            if (member.getValue() == MemberState.ALIVE || !seams.messenger().hasSession(node)) {
+                unanswered.add(node);
+            } else {
+                say(Probe.Kind.GOODBYE, node, seams.self());
+            }
+        }
+        repeat();
+    }
+
+    /** Another member met this one a moment ago, and holds it for alive. */
+    public void onSession(NodeId node) {
+        if (!over && unanswered.add(node)) {
+            say(Probe.Kind.GOODBYE, node, seams.self());
+        }
+    }
+
+    public void onProbe(PeerId from, Probe probe) {
+        if (probe.kind() == Probe.Kind.GOODBYE) {
+            // Members that stop at the same time need not wait for each other.
+            say(Probe.Kind.GOODBYE_HEARD, from.node(), from);
+            unanswered.remove(from.node());
+        } else if (probe.kind() == Probe.Kind.GOODBYE_HEARD && probe.subject().equals(seams.self())) {
+            unanswered.remove(from.node());
+        }
+        endIfAnswered();
+    }
+
+    private void repeat() {
+        if (over) {
+            return;
+        }
+        if (seams.clock().monotonicNanos() - deadlineNanos >= 0) {
+            unanswered.clear();
+        }
+        unanswered.forEach(node -> say(Probe.Kind.GOODBYE, node, seams.self()));
+        endIfAnswered();
+        if (!over) {
+            seams.scheduler().schedule(Lane.CONTROL, REPEAT_NANOS, this::repeat);
+        }
+    }
+
+    private void endIfAnswered() {
+        if (unanswered.isEmpty() && !over) {
+            over = true;
+            then.run();
+        }
+    }
+
+    private void say(Probe.Kind kind, NodeId to, PeerId subject) {
+        seams.messenger()
+                .sendOneWay(
+                        to,
+                        Verb.PING,
+                        GossipCodec.encode(new Probe(kind, seams.self().node(), subject, 0)));
+    }
+}

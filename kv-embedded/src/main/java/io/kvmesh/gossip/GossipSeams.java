@@ -1,0 +1,23 @@
+package io.kvmesh.gossip;
+
+import io.kvmesh.runtime.Clock;
+import io.kvmesh.runtime.RandomSource;
+import io.kvmesh.runtime.Scheduler;
+import io.kvmesh.transport.Messenger;
+import io.kvmesh.transport.PeerId;
+import io.kvmesh.transport.PeerSessions;
+
+/**
+ * What the parts of gossip share. Immutable.
+ *
+ * @param expectedMembers as the settings have it; see {@link Seeds#expectedMembers()}
+ */
+public record GossipSeams(
+        GossipConfig config,
+        PeerId self,
+        int expectedMembers,
+        Messenger messenger,
+        PeerSessions sessions,
+        Clock clock,
+        Scheduler scheduler,
+        RandomSource random) {}

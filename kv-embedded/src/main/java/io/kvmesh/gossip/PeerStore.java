@@ -1,0 +1,110 @@
+package io.kvmesh.gossip;
+
+import io.kvmesh.metadata.NodeStore;
+import io.kvmesh.metadata.NodeStore.KnownPeer;
+import io.kvmesh.metadata.NodeStoreException;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.transport.PeerAddress;
+import io.kvmesh.transport.PeerId;
+import java.util.Collection;
+import java.util.List;
+import java.util.SortedMap;
+import java.util.SortedSet;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Saves what this member must remember of others: generations and addresses, never heartbeats, and who departed.
+ * Confined to the control lane. What changes before there is a store, or fails to be saved, is saved later.
+ */
+final class PeerStore {
+    private static final Logger LOG = LoggerFactory.getLogger(Gossip.class);
+
+    private final GossipTable table;
+    private final Departures departures;
+    private final Consumer<Collection<Departures.Departure>> saveDepartures;
+    private final SortedSet<NodeId> unsaved = new TreeSet<>();
+    private final SortedMap<NodeId, KnownPeer> saved = new TreeMap<>();
+    private @Nullable NodeStore store;
+
+    PeerStore(GossipTable table, Departures departures, Consumer<Collection<Departures.Departure>> saveDepartures) {
+        this.table = table;
+        this.departures = departures;
+        this.saveDepartures = saveDepartures;
+    }
+
+    /** The store, which holds these peers, can be used from here on. */
+    void attach(NodeStore nodeStore, List<KnownPeer> peers) {
+        store = nodeStore;
+        for (KnownPeer peer : peers) {
+            saved.put(peer.node(), peer);
+            if (departures.includes(new PeerId(peer.node(), peer.generation()))) {
+                unsaved.add(peer.node());
+            }
+        }
+        for (EndpointState state : table.states()) {
+            unsaved.add(state.peer().node());
+        }
+    }
+
+    /** Something of a member changed that may have to be saved. */
+    void onChanged(NodeId node) {
+        unsaved.add(node);
+    }
+
+    /** Saves what changed. What could not be saved is tried again at the next call. */
+    void flush() {
+        NodeStore target = store;
+        if (target == null) {
+            return;
+        }
+        try {
+            saveDepartures();
+            while (!unsaved.isEmpty()) {
+                save(target, unsaved.first());
+                unsaved.remove(unsaved.first());
+            }
+        } catch (NodeStoreException e) {
+            LOG.debug("What is known of other members is saved later", e);
+        }
+    }
+
+    /** Before the peers: who is removed from these must not come back by what others tell. */
+    private void saveDepartures() {
+        if (departures.takeChanged()) {
+            try {
+                saveDepartures.accept(departures.all());
+            } catch (NodeStoreException e) {
+                departures.keepChanged();
+                throw e;
+            }
+        }
+    }
+
+    private void save(NodeStore target, NodeId node) {
+        EndpointState state = table.state(node);
+        if (state == null) {
+            if (saved.containsKey(node)) {
+                target.removePeer(node);
+                saved.remove(node);
+            }
+            return;
+        }
+        if (state == table.self()) {
+            return;
+        }
+        PeerAddress address = state.address();
+        if (address == null) {
+            return;
+        }
+        KnownPeer peer = new KnownPeer(node, state.peer().generation(), address.host(), address.port());
+        if (!peer.equals(saved.get(node))) {
+            target.savePeer(peer);
+            saved.put(node, peer);
+        }
+    }
+}

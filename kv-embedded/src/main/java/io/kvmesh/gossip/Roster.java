@@ -1,0 +1,352 @@
+package io.kvmesh.gossip;
+
+import io.kvmesh.api.MemberState;
+import io.kvmesh.gossip.FailureDetector.Contact;
+import io.kvmesh.gossip.GossipMessage.StateDelta;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.transport.PeerAddress;
+import io.kvmesh.transport.PeerId;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.List;
+import java.util.Objects;
+import java.util.OptionalLong;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Who is a member (the gossip table), and who is alive (the failure detector). Confined to the control lane.
+ */
+public final class Roster {
+    private static final Logger LOG = LoggerFactory.getLogger(Gossip.class);
+
+    private final GossipSeams seams;
+    private final Gossip.Listener listener;
+    private final GossipTable table;
+    private final FailureDetector detector;
+    private final Departures departures;
+    private final ListeningClock listening;
+    private boolean fullWasReported;
+    /** Whether it was found in this round that nobody can be forgotten to make room. */
+    private boolean noRoom;
+
+    private final List<NodeId> forgotten = new ArrayList<>();
+
+    Roster(GossipSeams seams, EndpointState self, Gossip.Listener listener) {
+        this.listener = listener;
+        this.seams = seams;
+        this.table = new GossipTable(self, seams.config().membersMax(), this::isTold);
+        this.detector = new FailureDetector(seams.config());
+        this.departures = new Departures(seams.config().forgetAfterNanos());
+        long intervalNanos = seams.config().gossipIntervalNanos();
+        this.listening = new ListeningClock(
+                intervalNanos / FailureDetector.TICKS_PER_INTERVAL,
+                intervalNanos,
+                seams.clock().monotonicNanos());
+    }
+
+    /** What this member tells of itself. */
+    public EndpointState self() {
+        return table.self();
+    }
+
+    /** What a member has told of itself; null if it is not known. */
+    public @Nullable EndpointState endpoint(NodeId node) {
+        return table.state(node);
+    }
+
+    /** Of all members, this one included, ordered by identity. */
+    public Collection<EndpointState> endpoints() {
+        return table.states();
+    }
+
+    /** Sets a property of this member, which gossip brings to the others. */
+    public void tell(int property, byte[] value) {
+        table.tell(property, value);
+    }
+
+    public void tell(EndpointStatus status) {
+        table.tell(status);
+    }
+
+    GossipTable table() {
+        return table;
+    }
+
+    Departures departures() {
+        return departures;
+    }
+
+    /** For how long this member has listened without hearing of another one. */
+    public long silentNanos(NodeId node) {
+        Contact contact = detector.contact(node);
+        return contact == null
+                ? Long.MAX_VALUE
+                : (long) (contact.arrivals.silence(nowNanos()) * seams.config().gossipIntervalNanos());
+    }
+
+    /** For how long a member has been dead; negative if it is not. */
+    public long deadNanos(NodeId node) {
+        Contact contact = detector.contact(node);
+        return contact == null || contact.state != MemberState.DEAD ? -1 : nowNanos() - contact.stateSinceNanos;
+    }
+
+    public MemberState state(NodeId node) {
+        return detector.state(node);
+    }
+
+    /** The wall time at which the state of another member last changed; empty if that member is not watched. */
+    public OptionalLong stateSinceMicros(NodeId node) {
+        Contact contact = detector.contact(node);
+        return contact == null ? OptionalLong.empty() : OptionalLong.of(contact.stateSinceMicros);
+    }
+
+    /** Whether a member is alive and its heartbeat is not overdue. */
+    boolean isWell(NodeId node) {
+        return detector.isWell(node, nowNanos());
+    }
+
+    /** The other members in a state, ordered by identity. */
+    public List<NodeId> others(MemberState state) {
+        List<NodeId> nodes = new ArrayList<>();
+        for (EndpointState member : table.states()) {
+            NodeId node = member.peer().node();
+            if (!node.equals(seams.self().node()) && detector.state(node) == state) {
+                nodes.add(node);
+            }
+        }
+        return nodes;
+    }
+
+    /** Takes in a member of an earlier run. */
+    GossipTable.Change remember(PeerId peer, PeerAddress address) {
+        if (wasForgotten(peer)) {
+            return GossipTable.Change.NONE;
+        }
+        return taken(table.remember(EndpointState.remembered(peer, address)), peer);
+    }
+
+    /** Takes in a state that another member told. */
+    GossipTable.Change merge(StateDelta delta) {
+        if (wasForgotten(delta.peer())) {
+            return GossipTable.Change.NONE;
+        }
+        EndpointState before = table.state(delta.peer().node());
+        if (before == null) {
+            makeRoom();
+        }
+        if (before != null && isOfCopy(before, delta)) {
+            return GossipTable.Change.NONE;
+        }
+        PeerAddress addressBefore = before == null ? null : before.address();
+        GossipTable.Change change = taken(table.merge(delta), delta.peer());
+        EndpointState after = table.state(delta.peer().node());
+        // All else that it tells of itself is not part of the view.
+        if (after != null
+                && (!Objects.equals(addressBefore, after.address())
+                        || !after.trouble().equals(before == null ? "" : before.trouble()))) {
+            listener.onChanged(delta.peer().node());
+        }
+        heard(delta.peer(), delta.heartbeat());
+        return change;
+    }
+
+    /**
+     * Whether a copy of the directory of a member that is well was opened elsewhere, and others took it for that
+     * member. Should the member be gone after all, it is told again.
+     */
+    private boolean isOfCopy(EndpointState known, StateDelta delta) {
+        PeerAddress address = EndpointState.received(delta).address();
+        return delta.peer().generation() > known.peer().generation()
+                && address != null
+                && !address.equals(known.address())
+                && isWell(known.peer().node());
+    }
+
+    /** Takes note that a session with a run of a member was agreed. */
+    GossipTable.Change met(PeerId peer, PeerAddress address) {
+        if (table.state(peer.node()) == null) {
+            makeRoom();
+        }
+        GossipTable.Change change = taken(table.meet(peer, address), peer);
+        if (detector.met(peer, wallMicros(), nowNanos())) {
+            report(peer.node());
+        }
+        return change;
+    }
+
+    void heard(PeerId peer, long heartbeat) {
+        if (detector.heard(peer, heartbeat, wallMicros(), nowNanos())) {
+            report(peer.node());
+        }
+    }
+
+    void suspectedByOther(PeerId peer, long version) {
+        if (detector.suspectedByOther(peer, version, wallMicros(), nowNanos())) {
+            report(peer.node());
+        }
+    }
+
+    void departed(PeerId peer) {
+        if (detector.departed(peer, wallMicros(), nowNanos())) {
+            report(peer.node());
+        }
+    }
+
+    /** Lets the failure detector judge; to be called {@link FailureDetector#TICKS_PER_INTERVAL} times per interval. */
+    List<FailureDetector.Finding> tick() {
+        listening.tick(seams.clock().monotonicNanos());
+        List<FailureDetector.Finding> findings = detector.tick(wallMicros(), nowNanos());
+        for (FailureDetector.Finding finding : findings) {
+            if (finding.verdict() == FailureDetector.Verdict.SUSPECTED
+                    || finding.verdict() == FailureDetector.Verdict.DIED) {
+                report(finding.node());
+            }
+        }
+        return findings;
+    }
+
+    /** The latest heartbeat that was heard of a member. */
+    long heardVersion(NodeId node) {
+        Contact contact = detector.contact(node);
+        return contact == null ? 0 : contact.heardVersion;
+    }
+
+    /** Forgets those who are departed for long. To be called once per round. */
+    void forgetDeparted() {
+        noRoom = false;
+        lookForDepartures();
+        departures.due(this::isDeparted, wallMicros()).forEach(this::forget);
+        departures.prune(this::isKnown, wallMicros());
+    }
+
+    /** Tells of each who was forgotten, until that was heard without an error. */
+    void tellForgotten(Consumer<NodeId> listener) {
+        while (!forgotten.isEmpty()) {
+            int last = forgotten.size() - 1;
+            listener.accept(forgotten.get(last));
+            forgotten.remove(last);
+        }
+    }
+
+    /**
+     * Makes up for what an error, as a lack of memory, has cut off between a change and what follows from it: whoever
+     * is known is watched. To be called once per round.
+     */
+    void catchUp() {
+        long wallMicros = wallMicros();
+        long nowNanos = nowNanos();
+        for (EndpointState state : table.states()) {
+            NodeId node = state.peer().node();
+            if (!node.equals(seams.self().node())) {
+                detector.learned(state.peer(), state.heartbeat(), wallMicros, nowNanos);
+            }
+        }
+    }
+
+    /** Whether a run was forgotten: what others tell of it is old. The member itself is listened to. */
+    boolean wasForgotten(PeerId peer) {
+        return departures.includes(peer) && !isKnown(peer.node()) && !listener.mayHaveSeat(peer.node());
+    }
+
+    private void lookForDepartures() {
+        for (EndpointState state : table.states()) {
+            NodeId node = state.peer().node();
+            if (isDeparted(node)) {
+                departures.departed(state.peer(), wallMicros());
+            } else if (listener.mayHaveSeat(node) || detector.state(node) == MemberState.ALIVE) {
+                departures.returned(node);
+            }
+        }
+    }
+
+    /** When the table is full, one is forgotten for one that comes. */
+    private void makeRoom() {
+        if (!table.isFull() || noRoom) {
+            return;
+        }
+        lookForDepartures();
+        NodeId longest = departures.longest(this::isDeparted);
+        if (longest != null) {
+            forget(longest);
+        } else {
+            noRoom = true;
+        }
+    }
+
+    private void forget(NodeId node) {
+        LOG.info("Member {}, which is dead and has no seat in the ring, is forgotten", node);
+        table.remove(node);
+        detector.forget(node);
+        forgotten.add(node);
+        listener.onChanged(node);
+    }
+
+    private boolean isKnown(NodeId node) {
+        return table.state(node) != null;
+    }
+
+    /** Whether a member is dead, and known to have no seat. */
+    private boolean isDeparted(NodeId node) {
+        return isKnown(node)
+                && !listener.mayHaveSeat(node)
+                && !node.equals(seams.self().node())
+                && detector.state(node) == MemberState.DEAD;
+    }
+
+    /**
+     * Others are not told of who departed, nor of who is known from an earlier run only, or those that come later would
+     * learn of them for ever, each from the one before.
+     */
+    private boolean isTold(EndpointState state) {
+        NodeId node = state.peer().node();
+        return listener.mayHaveSeat(node)
+                || node.equals(seams.self().node())
+                || (detector.state(node) != MemberState.DEAD && !state.isOfEarlierRun());
+    }
+
+    private GossipTable.Change taken(GossipTable.Change change, PeerId peer) {
+        switch (change) {
+            case MEMBER, GENERATION -> {
+                EndpointState state = table.state(peer.node());
+                long heartbeat = state == null ? 0 : state.heartbeat();
+                detector.learned(peer, heartbeat, wallMicros(), nowNanos());
+                listener.onChanged(peer.node());
+            }
+            case REFUSED -> reportFull(peer);
+            case PROPERTIES, HEARTBEAT, NONE -> {}
+        }
+        return change;
+    }
+
+    private void report(NodeId node) {
+        listener.onChanged(node);
+        EndpointState state = table.state(node);
+        PeerAddress address = state == null ? null : state.address();
+        switch (detector.state(node)) {
+            case ALIVE -> LOG.info("Member {} at {} is alive", node, address);
+            case SUSPECT -> LOG.info("Member {} at {} is suspected: operations avoid it", node, address);
+            case DEAD -> LOG.info("Member {} at {} is dead; it keeps its place in the ring", node, address);
+        }
+    }
+
+    private void reportFull(PeerId peer) {
+        if (!fullWasReported) {
+            fullWasReported = true;
+            LOG.warn(
+                    "Member {} is not taken in, nor are further ones while {} are known that live or have seats",
+                    peer.node(),
+                    seams.config().membersMax());
+        }
+    }
+
+    private long wallMicros() {
+        return seams.clock().wallMicros();
+    }
+
+    private long nowNanos() {
+        return listening.listeningNanos(seams.clock().monotonicNanos());
+    }
+}

@@ -1,0 +1,157 @@
+package io.kvmesh.membership;
+
+import io.kvmesh.api.MemberState;
+import io.kvmesh.gossip.EndpointState;
+import io.kvmesh.gossip.Gossip;
+import io.kvmesh.gossip.Place;
+import io.kvmesh.gossip.Roster;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.ring.RingState;
+import io.kvmesh.transport.PeerAddress;
+import io.kvmesh.transport.PeerId;
+import java.util.OptionalLong;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import org.jspecify.annotations.Nullable;
+
+/** Makes the next {@link ClusterView} of the agreed ring and of what gossip knows. Confined to the control lane. */
+final class ViewBuilder implements Gossip.Listener {
+    private final MembershipSeams seams;
+    private final long startedMicros;
+    /** The members as the last view showed them, and those that the next one may show otherwise. */
+    private final TreeMap<NodeId, ClusterView.Member> shown = new TreeMap<>();
+
+    private final Set<NodeId> toShow = new TreeSet<>();
+    private boolean viewIsStale;
+    private RingViews rings;
+    private boolean merging;
+    private Solitude solitude = Solitude.NONE;
+    private String absence = "";
+
+    ViewBuilder(MembershipSeams seams) {
+        this.seams = seams;
+        this.startedMicros = seams.clock().wallMicros();
+        this.rings = RingViews.none(seams.partitioner(), seams.replication());
+        onChanged(seams.self().node());
+    }
+
+    /** The ring as this member knows it. */
+    RingViews rings() {
+        return rings;
+    }
+
+    /** Reads and writes go by these from now on. */
+    void use(RingViews changed) {
+        viewIsStale = true;
+        // Also who had a seat, and is not met.
+        toShow.addAll(shown.keySet());
+        if (changed.state() != null) {
+            toShow.addAll(changed.state().seats().keySet());
+        }
+        rings = changed;
+    }
+
+    /** Whether this member may have something that it brought from another ring and that this one has not. */
+    boolean isMerging() {
+        return merging;
+    }
+
+    void merging(boolean changed) {
+        viewIsStale |= merging != changed;
+        merging = changed;
+    }
+
+    Solitude solitude() {
+        return solitude.under(rings.epoch());
+    }
+
+    void solitude(Solitude changed) {
+        viewIsStale = true;
+        solitude = changed;
+    }
+
+    /** See {@link ClusterView#absence()}. Returns whether that is news. */
+    boolean absence(String changed) {
+        boolean isNews = !absence.equals(changed);
+        viewIsStale |= isNews;
+        absence = changed;
+        return isNews;
+    }
+
+    @Override
+    public boolean mayHaveSeat(NodeId node) {
+        RingState state = rings.state();
+        return state == null || !state.isServing() || state.standing(node) != null;
+    }
+
+    /** Whether something changed since the last view. */
+    boolean isViewStale() {
+        return viewIsStale;
+    }
+
+    /** The new view, or null if nothing changed since the last call. */
+    @Nullable
+    ClusterView takeChangedView(Roster roster) {
+        if (!viewIsStale) {
+            return null;
+        }
+        // All others are as they were: while a large ring starts, each member sees each other one come to life.
+        for (NodeId node : toShow) {
+            ClusterView.Member member = member(roster, node);
+            if (member == null) {
+                shown.remove(node);
+            } else {
+                shown.put(node, member);
+            }
+        }
+        Place place = roster.self().place();
+        String dataCenter = place == null ? null : place.dataCenter();
+        ClusterView changed =
+                new ClusterView(seams.self().node(), rings, merging, dataCenter, shown).with(solitude(), absence);
+        toShow.clear();
+        viewIsStale = false;
+        return changed;
+    }
+
+    @Override
+    public void onChanged(NodeId node) {
+        toShow.add(node);
+        viewIsStale = true;
+    }
+
+    private ClusterView.@Nullable Member member(Roster roster, NodeId node) {
+        EndpointState state = roster.endpoint(node);
+        PeerAddress address = state == null ? null : state.address();
+        if (state == null || address == null) {
+            RingState ring = rings.state();
+            // Nobody told of those who were dead before this member came.
+            return ring != null && ring.seats().containsKey(node)
+                    ? new ClusterView.Member(node, 0, ClusterView.NOWHERE, MemberState.DEAD, startedMicros)
+                    : null;
+        }
+        OptionalLong sinceMicros = roster.stateSinceMicros(node);
+        long generation = state.peer().generation();
+        return sinceMicros.isEmpty()
+                ? new ClusterView.Member(node, generation, address, MemberState.ALIVE, startedMicros)
+                : new ClusterView.Member(
+                        node, generation, address, roster.state(node), sinceMicros.getAsLong(), state.trouble());
+    }
+
+    @Override
+    public void onSuperseded(PeerId other) {
+        seams.listener().onSuperseded(other);
+    }
+
+    /** Shows each member as it is, in case an error has cut off the news of a change. To be called once per round. */
+    void catchUp(Roster roster) {
+        for (EndpointState state : roster.endpoints()) {
+            NodeId node = state.peer().node();
+            ClusterView.Member member = shown.get(node);
+            boolean isShown = member != null && member.state() == roster.state(node);
+            if (!node.equals(seams.self().node()) && !isShown && state.address() != null) {
+                onChanged(node);
+            }
+        }
+    }
+}
