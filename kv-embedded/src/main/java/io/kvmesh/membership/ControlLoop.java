@@ -5,6 +5,7 @@ import io.kvmesh.gossip.Gossip;
 import io.kvmesh.gossip.GossipMessage;
 import io.kvmesh.gossip.GossipMessage.Delta;
 import io.kvmesh.gossip.Place;
+import io.kvmesh.membership.MemberRecords.SavedRing;
 import io.kvmesh.metadata.NodeStore;
 import io.kvmesh.metadata.NodeStore.KnownPeer;
 import io.kvmesh.model.NodeId;
@@ -31,7 +32,7 @@ final class ControlLoop {
     private final Consumer<ClusterView> publish;
     private final ViewBuilder views;
     private final Gossip gossip;
-    private final RingControl ring;
+    private final RingAgreement ring;
     private final Supplier<RingEpoch> streamed;
     private final BooleanSupplier stopped;
     private final Job rounds;
@@ -45,8 +46,8 @@ final class ControlLoop {
             PeerAddress ownAddress,
             Place place,
             List<PeerAddress> seedAddresses,
-            RingRecords records,
-            RingVote vote,
+            MemberRecords records,
+            Paxos.Vote vote,
             Supplier<RingEpoch> streamed,
             Consumer<ClusterView> publish,
             BooleanSupplier stopped) {
@@ -57,7 +58,7 @@ final class ControlLoop {
         this.stopped = stopped;
         this.views = new ViewBuilder(seams);
         this.gossip = new Gossip(seams.ofGossip(), ownAddress, place, seedAddresses, records::saveDepartures, views);
-        this.ring = new RingControl(seams, gossip.roster(), views, records, vote, gossip.seeds());
+        this.ring = new RingAgreement(seams, gossip.roster(), views, records, vote, gossip.seeds());
         long intervalNanos = seams.config().gossipIntervalNanos();
         this.tickNanos = intervalNanos / Gossip.TICKS_PER_INTERVAL;
         this.rounds = seams.scheduler().job(Lane.CONTROL, "gossiping", intervalNanos, this::round);
@@ -65,7 +66,7 @@ final class ControlLoop {
     }
 
     void start(List<KnownPeer> rememberedPeers, SavedRing saved, @Nullable NodeStore store) {
-        ring.keeper().resume(saved);
+        ring.store().resume(saved);
         gossip.tellTrouble(seams.listener().trouble());
         gossip.start(rememberedPeers, saved.departures(), store);
         ring.onNews();
@@ -91,13 +92,13 @@ final class ControlLoop {
     }
 
     void streamed(RingEpoch change) {
-        ring.keeper().streamed(change);
+        ring.store().streamed(change);
         ring.onNews();
         publishChanges();
     }
 
     void handedOver() {
-        ring.keeper().handedOver();
+        ring.store().handedOver();
         ring.onNews();
         publishChanges();
     }
@@ -115,7 +116,7 @@ final class ControlLoop {
     }
 
     void remove(NodeId node) {
-        ring.steward().condemn(node);
+        ring.planner().condemn(node);
         ring.onNews();
         publishChanges();
     }
@@ -157,7 +158,7 @@ final class ControlLoop {
         catchUp();
         gossip.round();
         views.catchUp(gossip.roster());
-        ring.keeper().catchUp(streamed.get());
+        ring.store().catchUp(streamed.get());
         ring.round();
         publishChanges();
         double jitter = 1 + JITTER * (2 * seams.random().nextDouble() - 1);

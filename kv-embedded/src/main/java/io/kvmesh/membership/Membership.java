@@ -9,6 +9,8 @@ import io.kvmesh.gossip.GossipCodec;
 import io.kvmesh.gossip.GossipConfig;
 import io.kvmesh.gossip.GossipMessage.Probe;
 import io.kvmesh.gossip.Place;
+import io.kvmesh.membership.ClusterView.RingViews;
+import io.kvmesh.membership.MemberRecords.SavedRing;
 import io.kvmesh.metadata.NodeStore;
 import io.kvmesh.metadata.NodeStore.KnownPeer;
 import io.kvmesh.metadata.NodeStoreException;
@@ -30,6 +32,7 @@ import io.kvmesh.transport.Verb;
 import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.List;
+import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -44,8 +47,8 @@ import org.slf4j.LoggerFactory;
  * Finds the other members, tells them of this one, and watches who is alive. Safe for any thread: everything that
  * changes happens on the control lane, and {@link #view()} reads the latest immutable view.
  *
- * <p>Who is in the ring is agreed on by its members, one state of the ring after the other, see {@link RingControl}. A
- * member keeps its place when it is dead, until it is taken out.
+ * <p>Who is in the ring is agreed on by its members, one state of the ring after the other, see {@link RingAgreement}.
+ * A member keeps its place when it is dead, until it is taken out.
  */
 public final class Membership implements PeerSessions.Listener {
     private static final Logger LOG = LoggerFactory.getLogger(Membership.class);
@@ -120,7 +123,7 @@ public final class Membership implements PeerSessions.Listener {
         List<PeerAddress> addresses = List.copyOf(seeds);
         List<KnownPeer> peers = store == null ? List.of() : store.peers();
         NodeStore watched = store == null ? null : new WatchedNodeStore(store, seams.listener());
-        RingRecords records = new RingRecords(watched);
+        MemberRecords records = new MemberRecords(watched);
         SavedRing saved = records.load();
         onLane(() -> {
             ControlLoop begun = new ControlLoop(
@@ -147,7 +150,7 @@ public final class Membership implements PeerSessions.Listener {
      * @throws NodeStoreException if the store cannot be read
      */
     public static boolean knowsRing(NodeStore store) {
-        return store.record(RingRecords.RING).isPresent();
+        return store.record(MemberRecords.RING).isPresent();
     }
 
     /** This member has fetched all that it gains by the change that began with this state. Any thread. */
@@ -384,5 +387,66 @@ public final class Membership implements PeerSessions.Listener {
 
         /** A member with this one's identity and a later generation is in the mesh: a copied directory, most likely. */
         void onSuperseded(PeerId other);
+    }
+
+    /**
+     * A node store that tells the node when it begins to fail and when it saves again, once each: what could not be
+     * saved is tried again in every round. Confined to the control lane.
+     */
+    private static final class WatchedNodeStore implements NodeStore {
+        private final NodeStore store;
+        private final Membership.Listener listener;
+        private boolean failing;
+
+        WatchedNodeStore(NodeStore store, Membership.Listener listener) {
+            this.store = store;
+            this.listener = listener;
+        }
+
+        @Override
+        public List<KnownPeer> peers() {
+            return store.peers();
+        }
+
+        @Override
+        public void savePeer(KnownPeer peer) {
+            watch(() -> store.savePeer(peer));
+        }
+
+        @Override
+        public void removePeer(NodeId peer) {
+            watch(() -> store.removePeer(peer));
+        }
+
+        @Override
+        public Optional<byte[]> record(String name) {
+            return store.record(name);
+        }
+
+        @Override
+        public void saveRecord(String name, byte[] bytes) {
+            watch(() -> store.saveRecord(name, bytes));
+        }
+
+        @Override
+        public void close() {
+            store.close();
+        }
+
+        private void watch(Runnable saving) {
+            try {
+                saving.run();
+            } catch (NodeStoreException e) {
+                if (!failing) {
+                    failing = true;
+                    listener.onNodeStoreFailure(e);
+                }
+                throw e;
+            }
+            if (failing) {
+                failing = false;
+                listener.onNodeStoreRecovery();
+            }
+        }
     }
 }

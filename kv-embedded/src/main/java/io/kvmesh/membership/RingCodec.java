@@ -4,6 +4,7 @@ import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.gossip.EndpointState;
+import io.kvmesh.membership.Paxos.Ballot;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.ring.Attendance;

@@ -1,5 +1,6 @@
 package io.kvmesh.membership;
 
+import io.kvmesh.membership.Paxos.Ballot;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.ring.RingState;
 import org.jspecify.annotations.Nullable;

@@ -29,7 +29,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Sees to it that members which stop or crash cease to count for quorums, and count again when they are back: see
- * {@link Attendance}. It says which state of the ring is due; the {@link RingSteward} proposes it. Confined to the
+ * {@link Attendance}. It says which state of the ring is due; the {@link RingPlanner} proposes it. Confined to the
  * control lane.
  *
  * <ol>
@@ -56,7 +56,7 @@ final class RollCall {
     private final MembershipSeams seams;
     private final Roster roster;
     private final ViewBuilder views;
-    private final RingRecords records;
+    private final MemberRecords records;
     private final NodeId self;
     /** Fires when this member may stop; null until it is being closed. */
     private @Nullable Signal mayStop;
@@ -67,7 +67,7 @@ final class RollCall {
     /** What was known of the other one of a pair when this member began to be alone. */
     private @Nullable EndpointState partnerBefore;
 
-    RollCall(MembershipSeams seams, Roster roster, ViewBuilder views, RingRecords records) {
+    RollCall(MembershipSeams seams, Roster roster, ViewBuilder views, MemberRecords records) {
         this.seams = seams;
         this.roster = roster;
         this.views = views;

@@ -5,6 +5,7 @@ import io.kvmesh.gossip.EndpointState;
 import io.kvmesh.gossip.Gossip;
 import io.kvmesh.gossip.Place;
 import io.kvmesh.gossip.Roster;
+import io.kvmesh.membership.ClusterView.RingViews;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.ring.RingState;
 import io.kvmesh.transport.PeerAddress;

@@ -1,7 +1,7 @@
 /**
  * The agreement on the ring. {@link io.kvmesh.membership.ClusterView} is what others read, and
- * {@link io.kvmesh.membership.Membership} is what changes it. Inside, read {@code RingControl} first, then
- * {@code RingSteward} (which state comes next), {@code RingProposer} (how a state is decided) and {@code RingKeeper}
+ * {@link io.kvmesh.membership.Membership} is what changes it. Inside, read {@code RingAgreement} first, then
+ * {@code RingPlanner} (which state comes next), {@code Paxos} (how a state is decided) and {@code RingStore}
  * (how a member takes it over). Who is alive comes from {@code io.kvmesh.gossip}.
  */
 @NullMarked

@@ -233,14 +233,14 @@ class ForgottenMembersTest {
     @Test
     void aDamagedListOfDepartedMembersIsReported() {
         try (SqliteNodeStore store = SqliteNodeStore.open(directory)) {
-            RingRecords records = new RingRecords(store);
+            MemberRecords records = new MemberRecords(store);
             Departure departure = new Departure(TestMesh.peer(3, 7), 1_000);
             records.saveDepartures(List.of(departure));
             assertThat(records.load().departures()).containsExactly(departure);
 
-            byte[] bytes = store.record(RingRecords.DEPARTED).orElseThrow();
+            byte[] bytes = store.record(MemberRecords.DEPARTED).orElseThrow();
             bytes[bytes.length - 1]++;
-            store.saveRecord(RingRecords.DEPARTED, bytes);
+            store.saveRecord(MemberRecords.DEPARTED, bytes);
 
             assertThatThrownBy(records::load)
                     .isInstanceOf(NodeStoreException.class)

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.MalformedBytesException;
+import io.kvmesh.membership.Paxos.Ballot;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.ring.Attendance;

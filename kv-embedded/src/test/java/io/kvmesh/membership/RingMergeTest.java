@@ -3,6 +3,7 @@ package io.kvmesh.membership;
 import static io.kvmesh.membership.TestMesh.SECOND;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.kvmesh.membership.ClusterView.RingViews;
 import io.kvmesh.replica.RingFence;
 import io.kvmesh.replica.RingFence.Verdict;
 import io.kvmesh.ring.Partitioner;

@@ -2,6 +2,7 @@ package io.kvmesh.membership;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.kvmesh.membership.Paxos.Ballot;
 import io.kvmesh.membership.RingMessage.Kind;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.ring.Replication;
@@ -14,7 +15,7 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 
 /** The proposer alone: what it sends after which answers. */
-class RingProposerTest {
+class PaxosProposerTest {
     private static final PeerId ANN = new PeerId(new NodeId(1), 1);
     private static final PeerId BOB = new PeerId(new NodeId(2), 1);
     private static final List<NodeId> VOTERS = List.of(ANN.node(), BOB.node());
@@ -23,7 +24,8 @@ class RingProposerTest {
     private final RingState next = forming.formed(List.of(member(ANN), member(BOB)));
     private final List<RingMessage> sent = new ArrayList<>();
     private final List<RingState> decided = new ArrayList<>();
-    private final RingProposer proposer = new RingProposer(ANN, (voter, message) -> sent.add(message), decided::add);
+    private final Paxos.Proposer proposer =
+            new Paxos.Proposer(ANN, (voter, message) -> sent.add(message), decided::add);
 
     @Test
     void whatAllAcceptIsDecided() {

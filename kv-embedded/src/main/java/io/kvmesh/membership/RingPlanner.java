@@ -35,7 +35,7 @@ import org.slf4j.LoggerFactory;
  *
  * <p>When the planning member dies, the next one goes on: all that matters is in the ring's state and in gossip.
  */
-final class RingSteward {
+final class RingPlanner {
     private static final Logger LOG = LoggerFactory.getLogger(Membership.class);
     /** So many rounds of gossip others are waited for. */
     private static final int PATIENCE_ROUNDS = 30;
@@ -44,9 +44,9 @@ final class RingSteward {
     private final Roster roster;
     private final ViewBuilder views;
     private final Seeds seeds;
-    private final RingKeeper keeper;
-    private final RingProposer proposer;
-    private final RingMerger merger;
+    private final RingStore store;
+    private final Paxos.Proposer proposer;
+    private final Merging merging;
     private final RollCall rollCall;
     /** Members that this one was told to take out of the ring. */
     private final SortedSet<NodeId> condemned = new TreeSet<>();
@@ -59,23 +59,23 @@ final class RingSteward {
     private int roundsInState;
     private int roundsOfVoting;
 
-    RingSteward(
+    RingPlanner(
             MembershipSeams seams,
             Roster roster,
             ViewBuilder views,
             Seeds seeds,
-            RingKeeper keeper,
-            RingProposer proposer,
-            RingMerger merger,
+            RingStore store,
+            Paxos.Proposer proposer,
+            Merging merging,
             RollCall rollCall) {
         this.rollCall = rollCall;
         this.seams = seams;
         this.roster = roster;
         this.views = views;
         this.seeds = seeds;
-        this.keeper = keeper;
+        this.store = store;
         this.proposer = proposer;
-        this.merger = merger;
+        this.merging = merging;
     }
 
     /** Takes a member out of the ring of which somebody vouches that it is gone, as soon as it can be. */
@@ -101,7 +101,7 @@ final class RingSteward {
 
     /** Looks whether there is something to propose. */
     void look() {
-        RingState state = keeper.state();
+        RingState state = store.state();
         if (state == null || proposer.isBusy()) {
             return;
         }
@@ -131,10 +131,10 @@ final class RingSteward {
             removeCondemned(state);
         }
         // Who was told that members are gone can go on without them, where others cannot.
-        if (proposer.isBusy() || keeper.state() != state || (condemned.isEmpty() && !isOwnTurn(state))) {
+        if (proposer.isBusy() || store.state() != state || (condemned.isEmpty() && !isOwnTurn(state))) {
             return;
         }
-        RingState older = state.isServing() ? merger.target() : null;
+        RingState older = state.isServing() ? merging.target() : null;
         if (older != null) {
             LOG.info("An older ring was met, {}: this one, {}, gives way to it", older, state);
             propose(state, state.dissolvedInto(older));
@@ -477,7 +477,7 @@ final class RingSteward {
                 return true;
             }
             if (roster.state(voter) == MemberState.ALIVE
-                    && !merger.isGone(voter)
+                    && !merging.isGone(voter)
                     && seams.messenger().hasSession(voter)) {
                 return false;
             }

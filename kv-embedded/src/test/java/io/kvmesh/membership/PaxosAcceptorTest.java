@@ -3,6 +3,7 @@ package io.kvmesh.membership;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.kvmesh.gossip.GossipConfig;
+import io.kvmesh.membership.Paxos.Ballot;
 import io.kvmesh.membership.RingMessage.Kind;
 import io.kvmesh.metadata.NodeStore;
 import io.kvmesh.metadata.sqlite.SqliteNodeStore;
@@ -19,7 +20,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The voter alone, with the store that it has in production: what it answers, also after a restart. */
-class RingVoterTest {
+class PaxosAcceptorTest {
     private static final PeerId ANN = TestMesh.peer(1, 1);
     private static final PeerId BOB = TestMesh.peer(2, 1);
 
@@ -33,7 +34,7 @@ class RingVoterTest {
     @Test
     void whoPromisedABallotAcceptsNoLowerOne() {
         try (SqliteNodeStore store = SqliteNodeStore.open(directory)) {
-            RingVoter voter = voter(store);
+            Paxos.Acceptor voter = voter(store);
             assertThat(answer(voter, Kind.PREPARE, 5).kind()).isEqualTo(Kind.PROMISE);
 
             RingMessage refusal = answer(voter, Kind.ACCEPT, 4);
@@ -69,14 +70,14 @@ class RingVoterTest {
         }
     }
 
-    private RingMessage answer(RingVoter voter, Kind kind, long round) {
+    private RingMessage answer(Paxos.Acceptor voter, Kind kind, long round) {
         RingMessage asked =
                 new RingMessage(kind, next.epoch(), ballot(round), Ballot.NONE, kind == Kind.ACCEPT ? next : null);
         return Objects.requireNonNull(voter.answer(known, asked));
     }
 
     /** Ann's, as it is after a start. */
-    private static RingVoter voter(NodeStore store) {
+    private static Paxos.Acceptor voter(NodeStore store) {
         TestMember ann = new TestMesh(1).create(1, 1);
         MembershipSeams seams = new MembershipSeams(
                 GossipConfig.of(TestMesh.SECOND, 8.0),
@@ -90,8 +91,8 @@ class RingVoterTest {
                 ann,
                 ann.mesh.random,
                 ann);
-        RingRecords records = new RingRecords(store);
-        return new RingVoter(seams, records, records.load().vote());
+        MemberRecords records = new MemberRecords(store);
+        return new Paxos.Acceptor(seams, records, records.load().vote());
     }
 
     private static Ballot ballot(long round) {

@@ -3,6 +3,7 @@ package io.kvmesh.membership;
 import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.codec.MalformedBytesException;
+import io.kvmesh.gossip.Departures;
 import io.kvmesh.gossip.Departures.Departure;
 import io.kvmesh.metadata.NodeStore;
 import io.kvmesh.metadata.NodeStoreException;
@@ -12,6 +13,7 @@ import io.kvmesh.transport.PeerId;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -19,7 +21,7 @@ import org.jspecify.annotations.Nullable;
  * other rings ended, and who departed. Confined to the control lane. All is saved before anything is done or said that
  * follows from it.
  */
-final class RingRecords {
+final class MemberRecords {
     static final String RING = "ring";
     static final String VOTE = "ring-vote";
     static final String DISSOLVED = "ring-dissolved";
@@ -36,7 +38,7 @@ final class RingRecords {
     private final @Nullable NodeStore store;
 
     /** @param store null if nothing is to be kept */
-    RingRecords(@Nullable NodeStore store) {
+    MemberRecords(@Nullable NodeStore store) {
         this.store = store;
     }
 
@@ -61,25 +63,18 @@ final class RingRecords {
         write(RING, RingCodec.encode(ring));
     }
 
-    private RingVote vote() {
-        byte[] bytes = read(VOTE);
-        if (bytes == null) {
-            return RingVote.NONE;
-        }
-        try {
-            ByteReader body = RingCodec.openBody(new ByteReader(bytes));
-            return new RingVote(
+    private Paxos.Vote vote() {
+        return read(VOTE, "this member's vote", Paxos.Vote.NONE, body -> {
+            return new Paxos.Vote(
                     RingCodec.readEpoch(body),
                     RingCodec.readBallot(body),
                     RingCodec.readBallot(body),
                     body.readUnsignedByte() == 0 ? null : RingCodec.decodeState(body.readSizedBytes()));
-        } catch (MalformedBytesException e) {
-            throw new NodeStoreException("this member's vote in the node store is damaged: " + e.getMessage(), e);
-        }
+        });
     }
 
     /** @throws NodeStoreException if it cannot be saved */
-    void save(RingVote vote) {
+    void save(Paxos.Vote vote) {
         ByteWriter writer = RingCodec.newPayload(64);
         RingCodec.putEpoch(writer, vote.epoch());
         RingCodec.putBallot(writer, vote.promised());
@@ -93,22 +88,14 @@ final class RingRecords {
     }
 
     private List<RingState> dissolved() {
-        byte[] bytes = read(DISSOLVED);
-        if (bytes == null) {
-            return List.of();
-        }
-        try {
-            ByteReader body = RingCodec.openBody(new ByteReader(bytes));
+        return read(DISSOLVED, "the list of dissolved rings", List.of(), body -> {
             int count = body.readCount(Integer.BYTES);
             List<RingState> states = new ArrayList<>();
             for (int i = 0; i < count; i++) {
                 states.add(RingCodec.decodeState(body.readSizedBytes()));
             }
             return states;
-        } catch (MalformedBytesException e) {
-            throw new NodeStoreException(
-                    "the list of dissolved rings in the node store is damaged: " + e.getMessage(), e);
-        }
+        });
     }
 
     /** @throws NodeStoreException if it cannot be saved */
@@ -119,12 +106,7 @@ final class RingRecords {
     }
 
     private List<Departure> departures() {
-        byte[] bytes = read(DEPARTED);
-        if (bytes == null) {
-            return List.of();
-        }
-        try {
-            ByteReader body = RingCodec.openBody(new ByteReader(bytes));
+        return read(DEPARTED, "the list of departed members", List.of(), body -> {
             int count = body.readCount(DEPARTURE_BYTES);
             List<Departure> departures = new ArrayList<>();
             for (int i = 0; i < count; i++) {
@@ -132,10 +114,7 @@ final class RingRecords {
                 departures.add(new Departure(peer, body.readLong()));
             }
             return departures;
-        } catch (MalformedBytesException e) {
-            throw new NodeStoreException(
-                    "the list of departed members in the node store is damaged: " + e.getMessage(), e);
-        }
+        });
     }
 
     /** @throws NodeStoreException if it cannot be saved */
@@ -155,20 +134,13 @@ final class RingRecords {
     }
 
     private Solitude solitude() {
-        byte[] bytes = read(ALONE);
-        if (bytes == null) {
-            return Solitude.NONE;
-        }
-        try {
-            ByteReader body = RingCodec.openBody(new ByteReader(bytes));
+        return read(ALONE, "the record " + ALONE, Solitude.NONE, body -> {
             int kind = body.readUnsignedByte();
             if (kind >= KINDS.size()) {
                 throw new MalformedBytesException("kind " + kind + " is not known");
             }
             return new Solitude(KINDS.get(kind), RingCodec.readEpoch(body), body.readLong());
-        } catch (MalformedBytesException e) {
-            throw new NodeStoreException("the record " + ALONE + " in the node store is damaged: " + e.getMessage(), e);
-        }
+        });
     }
 
     /** @throws NodeStoreException if it cannot be saved */
@@ -187,4 +159,29 @@ final class RingRecords {
             store.saveRecord(name, bytes);
         }
     }
+
+    private <T> T read(String name, String what, T absent, Function<ByteReader, T> decode) {
+        byte[] bytes = read(name);
+        try {
+            return bytes == null ? absent : decode.apply(RingCodec.openBody(new ByteReader(bytes)));
+        } catch (MalformedBytesException e) {
+            throw new NodeStoreException(what + " in the node store is damaged: " + e.getMessage(), e);
+        }
+    }
+
+    /**
+     * What an earlier run knew of the ring. Immutable.
+     *
+     * @param state the latest state of the ring; null if the member was in none
+     * @param dissolved the last states of rings that gave way to others
+     * @param merging whether this member may still have something that it brought from another ring
+     * @param departures members that were dead and without a seat, or forgotten
+     */
+    record SavedRing(
+            @Nullable RingState state,
+            Paxos.Vote vote,
+            List<RingState> dissolved,
+            boolean merging,
+            List<Departures.Departure> departures,
+            Solitude solitude) {}
 }

@@ -24,12 +24,12 @@ import org.slf4j.LoggerFactory;
  * <p>Members that start together and know of no ring find each other by their seeds and by gossip. When all seeds have
  * answered, or time is over, and there are as many members as are expected, the one with the smallest identity founds a
  * ring. The others hear of it and ask for seats. Should two of them found a ring, because they could not see each
- * other, the older one stands, see {@link RingMerger}.
+ * other, the older one stands, see {@link Merging}.
  *
  * <p>A store that was alone before and has data is a ring of its own, and gives way to the one that it meets. That one
  * has to be the older of the two whatever this member's clock says, so it looks for others first.
  */
-final class RingFounder {
+final class Founding {
     private static final Logger LOG = LoggerFactory.getLogger(Membership.class);
     /** A member waits so many rounds for seeds that do not answer before it founds a ring without them. */
     private static final int ROUNDS_FOR_SEEDS = 5;
@@ -38,26 +38,26 @@ final class RingFounder {
 
     private final MembershipSeams seams;
     private final Roster roster;
-    private final RingKeeper keeper;
+    private final RingStore store;
     private final Seeds seeds;
     private int rounds;
     /** The last ring that was given up because its founder had died before it stood. */
     private @Nullable RingState givenUp;
 
-    RingFounder(MembershipSeams seams, Roster roster, RingKeeper keeper, Seeds seeds) {
+    Founding(MembershipSeams seams, Roster roster, RingStore store, Seeds seeds) {
         this.seams = seams;
         this.roster = roster;
-        this.keeper = keeper;
+        this.store = store;
         this.seeds = seeds;
     }
 
     void round() {
         rounds++;
-        RingState state = keeper.state();
+        RingState state = store.state();
         if (state != null && state.phase() == RingState.Phase.FORMING && hasLostItsFounder(state)) {
             LOG.info("The founder of the ring is gone; another one is founded");
             givenUp = state;
-            keeper.abandonForming();
+            store.abandonForming();
         }
         look();
     }
@@ -83,7 +83,7 @@ final class RingFounder {
             }
             return;
         }
-        if (keeper.state() != null || ringOfAnother() != null) {
+        if (store.state() != null || ringOfAnother() != null) {
             return;
         }
         int others = 0;
@@ -105,7 +105,7 @@ final class RingFounder {
 
     /** Whether this store was alone before, and is to found a ring of its own. Until then it learns of no other. */
     boolean hasDataAndNoRing() {
-        return keeper.state() == null && !seams.listener().isNothingLeft(RingEpoch.NONE);
+        return store.state() == null && !seams.listener().isNothingLeft(RingEpoch.NONE);
     }
 
     private int roundsForSeeds() {
@@ -147,7 +147,7 @@ final class RingFounder {
         Place place = roster.self().place();
         if (place != null) {
             LOG.info("A new ring is founded, for {} members to begin with", seeds.expectedMembers());
-            keeper.adopt(forming(place));
+            store.adopt(forming(place));
         }
     }
 
@@ -161,7 +161,7 @@ final class RingFounder {
             LOG.info("This store was alone before, and becomes a ring of one member");
             List<Token> tokens = TokenAllocator.allocate(place.vnodes(), List.of(), seams.random());
             RingMember self = place.takenBy(seams.self().node()).withTokens(tokens);
-            keeper.adopt(forming(place).formed(List.of(self)));
+            store.adopt(forming(place).formed(List.of(self)));
         }
     }
 

@@ -4,6 +4,8 @@ import io.kvmesh.gossip.EndpointState;
 import io.kvmesh.gossip.EndpointStatus;
 import io.kvmesh.gossip.RingNote;
 import io.kvmesh.gossip.Roster;
+import io.kvmesh.membership.ClusterView.RingViews;
+import io.kvmesh.membership.MemberRecords.SavedRing;
 import io.kvmesh.metadata.NodeStoreException;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
@@ -21,7 +23,7 @@ import org.slf4j.LoggerFactory;
  * Holds the latest state of the ring that this member knows. Confined to the control lane. A state is stored before
  * anybody acts by it, and before others are told that this member knows it.
  */
-final class RingKeeper {
+final class RingStore {
     private static final Logger LOG = LoggerFactory.getLogger(Membership.class);
     /** Of so many rings that gave way to others this member remembers the end, to tell those who missed it. */
     static final int DISSOLVED_MAX = 64;
@@ -29,7 +31,7 @@ final class RingKeeper {
     private final MembershipSeams seams;
     private final Roster roster;
     private final ViewBuilder views;
-    private final RingRecords records;
+    private final MemberRecords records;
     /** The last states of other rings, in the order in which this member was told. */
     private final LinkedHashMap<Long, RingState> dissolved = new LinkedHashMap<>();
 
@@ -39,7 +41,7 @@ final class RingKeeper {
     /** Whether this member is without a seat and has handed over what it had. */
     private boolean free;
 
-    RingKeeper(MembershipSeams seams, Roster roster, ViewBuilder views, RingRecords records) {
+    RingStore(MembershipSeams seams, Roster roster, ViewBuilder views, MemberRecords records) {
         this.seams = seams;
         this.roster = roster;
         this.views = views;

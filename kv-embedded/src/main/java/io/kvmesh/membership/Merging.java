@@ -23,8 +23,8 @@ import org.slf4j.LoggerFactory;
  *
  * <ol>
  *   <li>Members tell by gossip which ring they are in. Whoever hears of an older one asks for its state.
- *   <li>If a majority of the older ring is alive, the steward of the younger one has it decided that this one is
- *       dissolved, see {@link RingSteward}. From then on nobody reads or writes by it: a write is either on a quorum of
+ *   <li>If a majority of the older ring is alive, the planner of the younger one has it decided that this one is
+ *       dissolved, see {@link RingPlanner}. From then on nobody reads or writes by it: a write is either on a quorum of
  *       its replicas before, or is made again in the older ring.
  *   <li>Each member goes by the older ring, in which it has no seat, gives its replicas all that it has, drops it, and
  *       asks for a seat.
@@ -35,29 +35,29 @@ import org.slf4j.LoggerFactory;
  * or sees that the majority of the ring has gone. What was acknowledged is safe even if members go one by one: it is
  * with a quorum of replicas, and each of those keeps it until the older ring has it.
  */
-final class RingMerger {
+final class Merging {
     private static final Logger LOG = LoggerFactory.getLogger(Membership.class);
     /** Of so many older rings the states are kept; it takes a split into more than that to exceed it. */
     static final int OLDER_RINGS_MAX = 16;
 
     private final MembershipSeams seams;
     private final Roster roster;
-    private final RingKeeper keeper;
+    private final RingStore store;
     /** By lineage, the latest states that were told of older rings. */
     private final TreeMap<Long, RingState> older = new TreeMap<>();
     /** Lineages that were asked for in this round. */
     private final Set<Long> asked = new TreeSet<>();
 
-    RingMerger(MembershipSeams seams, Roster roster, RingKeeper keeper) {
+    Merging(MembershipSeams seams, Roster roster, RingStore store) {
         this.seams = seams;
         this.roster = roster;
-        this.keeper = keeper;
+        this.store = store;
     }
 
     /** What got no answer may be asked again. To be called once per round of gossip. */
     void round() {
         asked.clear();
-        RingState own = keeper.state();
+        RingState own = store.state();
         older.values()
                 .removeIf(state -> own == null
                         || !isOlder(state, own)
@@ -66,7 +66,7 @@ final class RingMerger {
 
     /** Members that know a later state of an older ring than this member, one of each ring. */
     List<NodeId> toAsk() {
-        RingState own = keeper.state();
+        RingState own = store.state();
         if (own == null || own.phase() == RingState.Phase.FORMING) {
             return List.of();
         }
@@ -94,7 +94,7 @@ final class RingMerger {
 
     /** Takes note of a state of another ring. */
     void onState(RingState told) {
-        RingState own = keeper.state();
+        RingState own = store.state();
         if (own == null || !isOlder(told, own)) {
             return;
         }
@@ -107,14 +107,14 @@ final class RingMerger {
 
     /** Goes to an older ring, if nothing keeps this member in its own one any more. True if it did. */
     boolean look() {
-        RingState own = keeper.state();
+        RingState own = store.state();
         if (own == null || own.phase() == RingState.Phase.FORMING || older.isEmpty()) {
             return false;
         }
         boolean left = roster.self().status() == EndpointStatus.LEFT;
-        boolean free = own.phase() == RingState.Phase.DISSOLVED || keeper.standing() == null || hasLostMajority(own);
+        boolean free = own.phase() == RingState.Phase.DISSOLVED || store.standing() == null || hasLostMajority(own);
         RingState next = free && !left ? target() : null;
-        if (next == null || !keeper.moveTo(next)) {
+        if (next == null || !store.moveTo(next)) {
             return false;
         }
         LOG.info("This member goes from ring {} into the older ring {}", own, next);
@@ -124,7 +124,7 @@ final class RingMerger {
     /** The oldest ring of which a majority is alive, if it is older than this member's; else null. */
     @Nullable
     RingState target() {
-        RingState own = keeper.state();
+        RingState own = store.state();
         if (own == null) {
             return null;
         }
@@ -169,7 +169,7 @@ final class RingMerger {
 
     /** Whether a member has gone from this member's ring to an older one; it does not come back. */
     boolean isGone(NodeId node) {
-        RingState own = keeper.state();
+        RingState own = store.state();
         EndpointState known = roster.endpoint(node);
         return own != null && known != null && isOlder(known.ring(), own);
     }
@@ -182,6 +182,6 @@ final class RingMerger {
     private static boolean isOlder(RingNote note, RingState own) {
         return note.epoch().lineage() != own.epoch().lineage()
                 && note.epoch().number() > RingState.FORMING_NUMBER
-                && RingKeeper.isOlder(note.foundedMicros(), note.epoch().lineage(), own);
+                && RingStore.isOlder(note.foundedMicros(), note.epoch().lineage(), own);
     }
 }

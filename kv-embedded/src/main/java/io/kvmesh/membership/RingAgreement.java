@@ -21,18 +21,18 @@ import org.slf4j.LoggerFactory;
  * This member's part in the ring: it founds one or finds one, learns its states, votes about the next, and proposes
  * them when it is its turn. Confined to the control lane.
  */
-final class RingControl {
+final class RingAgreement {
     private static final Logger LOG = LoggerFactory.getLogger(Membership.class);
 
     private final MembershipSeams seams;
     private final Roster roster;
     private final ViewBuilder views;
-    private final RingKeeper keeper;
-    private final RingVoter voter;
-    private final RingProposer proposer;
-    private final RingSteward steward;
-    private final RingFounder founder;
-    private final RingMerger merger;
+    private final RingStore store;
+    private final Paxos.Acceptor acceptor;
+    private final Paxos.Proposer proposer;
+    private final RingPlanner planner;
+    private final Founding founding;
+    private final Merging merging;
     private final RollCall rollCall;
     private RingEpoch asked = RingEpoch.NONE;
     /** What others were found to act by in this round; each refused request says it again. */
@@ -42,26 +42,31 @@ final class RingControl {
     private record Difference(NodeId from, RingEpoch theirs, RingEpoch own) {}
 
     /** @param seeds where other members may be found */
-    RingControl(
-            MembershipSeams seams, Roster roster, ViewBuilder views, RingRecords records, RingVote saved, Seeds seeds) {
+    RingAgreement(
+            MembershipSeams seams,
+            Roster roster,
+            ViewBuilder views,
+            MemberRecords records,
+            Paxos.Vote saved,
+            Seeds seeds) {
         this.seams = seams;
         this.roster = roster;
         this.views = views;
-        keeper = new RingKeeper(seams, roster, views, records);
-        voter = new RingVoter(seams, records, saved);
-        proposer = new RingProposer(seams.self(), this::send, this::onDecided);
-        merger = new RingMerger(seams, roster, keeper);
+        store = new RingStore(seams, roster, views, records);
+        acceptor = new Paxos.Acceptor(seams, records, saved);
+        proposer = new Paxos.Proposer(seams.self(), this::send, this::onDecided);
+        merging = new Merging(seams, roster, store);
         rollCall = new RollCall(seams, roster, views, records);
-        steward = new RingSteward(seams, roster, views, seeds, keeper, proposer, merger, rollCall);
-        founder = new RingFounder(seams, roster, keeper, seeds);
+        planner = new RingPlanner(seams, roster, views, seeds, store, proposer, merging, rollCall);
+        founding = new Founding(seams, roster, store, seeds);
     }
 
-    RingKeeper keeper() {
-        return keeper;
+    RingStore store() {
+        return store;
     }
 
-    RingSteward steward() {
-        return steward;
+    RingPlanner planner() {
+        return planner;
     }
 
     RollCall rollCall() {
@@ -70,22 +75,22 @@ final class RingControl {
 
     void round() {
         proposer.round();
-        steward.round(voter.epoch(), voter.accepted());
+        planner.round(acceptor.epoch(), acceptor.accepted());
         asked = RingEpoch.NONE;
         differences.clear();
-        merger.round();
-        founder.round();
+        merging.round();
+        founding.round();
         onNews();
     }
 
     /** Something is known of others that was not before. */
     void onNews() {
         askWhoIsAhead();
-        merger.toAsk().forEach(this::ask);
-        if (merger.look()) {
+        merging.toAsk().forEach(this::ask);
+        if (merging.look()) {
             proposer.abandon();
         }
-        founder.look();
+        founding.look();
         callTheRoll();
     }
 
@@ -94,7 +99,7 @@ final class RingControl {
         if (rollCall.isStopping()) {
             proposer.hurry();
         }
-        RingState state = keeper.state();
+        RingState state = store.state();
         if (state != null
                 && (rollCall.isStopping()
                         || state.isPair()
@@ -108,7 +113,7 @@ final class RingControl {
     private void callTheRoll() {
         RingEpoch before = views.rings().epoch();
         rollCall.look();
-        steward.look();
+        planner.look();
         if (!before.equals(views.rings().epoch())) {
             // This member has decided by itself.
             rollCall.look();
@@ -130,15 +135,15 @@ final class RingControl {
     }
 
     private void onState(RingState told) {
-        if (!founder.hasDataAndNoRing() && keeper.adopt(told)) {
+        if (!founding.hasDataAndNoRing() && store.adopt(told)) {
             proposer.abandon();
         }
-        merger.onState(told);
+        merging.onState(told);
     }
 
     private void onAsk(NodeId from, RingEpoch known) {
         tellEnd(from, known);
-        RingState state = keeper.state();
+        RingState state = store.state();
         if (state != null
                 && (known.lineage() != state.epoch().lineage() || state.epoch().isAfter(known))) {
             send(from, RingMessage.told(state));
@@ -147,20 +152,20 @@ final class RingControl {
 
     /** A member that knows less of a ring than how it ended was away then. */
     private void tellEnd(NodeId to, RingEpoch known) {
-        RingState end = keeper.endOf(known.lineage());
+        RingState end = store.endOf(known.lineage());
         if (end != null && end.epoch().isAfter(known)) {
             send(to, RingMessage.told(end));
         }
     }
 
     private void answer(NodeId from, RingMessage message) {
-        RingState known = keeper.state();
+        RingState known = store.state();
         if (known != null && known.epoch().lineage() != message.epoch().lineage()) {
             tellEnd(from, new RingEpoch(message.epoch().lineage(), 0));
             return;
         }
         try {
-            RingMessage answer = voter.answer(known, message);
+            RingMessage answer = acceptor.answer(known, message);
             if (answer != null) {
                 send(from, answer);
             }
@@ -171,11 +176,11 @@ final class RingControl {
 
     /** Asks one member that knows a later state, unless it was asked in this round. */
     private void askWhoIsAhead() {
-        if (founder.hasDataAndNoRing()) {
+        if (founding.hasDataAndNoRing()) {
             return;
         }
-        RingState state = keeper.state();
-        EndpointState ahead = state == null ? founder.ringOfAnother() : laterOf(state);
+        RingState state = store.state();
+        EndpointState ahead = state == null ? founding.ringOfAnother() : laterOf(state);
         if (ahead != null && !asked.equals(ahead.ring().epoch())) {
             asked = ahead.ring().epoch();
             ask(ahead.peer().node());
@@ -183,7 +188,7 @@ final class RingControl {
     }
 
     private void ask(NodeId node) {
-        RingState state = keeper.state();
+        RingState state = store.state();
         send(node, RingMessage.ask(state == null ? RingEpoch.NONE : state.epoch()));
     }
 
@@ -192,7 +197,7 @@ final class RingControl {
         for (EndpointState other : roster.endpoints()) {
             RingNote note = other.ring();
             boolean later =
-                    note.epoch().isAfter(state.epoch()) || (mayStandAgainst(state, note) && !founder.isGivenUp(note));
+                    note.epoch().isAfter(state.epoch()) || (mayStandAgainst(state, note) && !founding.isGivenUp(note));
             if (later
                     && roster.state(other.peer().node()) == MemberState.ALIVE
                     && seams.messenger().hasSession(other.peer().node())
@@ -210,12 +215,12 @@ final class RingControl {
                 && note.epoch().lineage() != state.epoch().lineage()
                 && note.epoch().number() > 0
                 && (note.epoch().number() > RingState.FORMING_NUMBER
-                        || RingKeeper.isOlder(note.foundedMicros(), note.epoch().lineage(), state));
+                        || RingStore.isOlder(note.foundedMicros(), note.epoch().lineage(), state));
     }
 
     /** A replica or coordinator that this member talked to acts by another state of the ring. */
     void onOtherEpoch(NodeId from, RingEpoch theirs) {
-        RingState state = keeper.state();
+        RingState state = store.state();
         if (!differences.add(new Difference(from, theirs, views.rings().epoch()))) {
             return;
         }
@@ -230,7 +235,7 @@ final class RingControl {
     }
 
     private void onDecided(RingState decided) {
-        keeper.adopt(decided);
+        store.adopt(decided);
         RingMessage told = RingMessage.told(decided);
         byte[] payload = RingCodec.encode(told);
         for (NodeId node : roster.others(MemberState.ALIVE)) {

@@ -1,0 +1,291 @@
+package io.kvmesh.membership;
+
+import io.kvmesh.membership.RingMessage.Kind;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.RingEpoch;
+import io.kvmesh.ring.RingState;
+import io.kvmesh.transport.PeerId;
+import java.util.List;
+import java.util.SortedSet;
+import java.util.TreeSet;
+import java.util.function.BiConsumer;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Decides each next state of the ring by single-decree Paxos (Lamport, "Paxos Made Simple", 2001), one decree for each
+ * number. Both roles are confined to the control lane.
+ *
+ * <ol>
+ *   <li>A {@link Proposer} asks the voters of the present state to promise a {@link Ballot}.
+ *   <li>Each {@link Acceptor} saves its promise, and tells what it has accepted before.
+ *   <li>With enough promises the proposer sends the state of the highest accepted ballot, or else its own.
+ *   <li>The state is decided when as many acceptors have saved it.
+ * </ol>
+ */
+final class Paxos {
+    private Paxos() {}
+
+    /**
+     * The number of an attempt to decide. Immutable, ordered; no two attempts have the same one, also not of two runs
+     * of a member, since a run has its own generation.
+     *
+     * @param round zero for no ballot at all
+     */
+    record Ballot(long round, PeerId proposer) implements Comparable<Ballot> {
+        static final Ballot NONE = new Ballot(0, new PeerId(new NodeId(0), 0));
+
+        @Override
+        public int compareTo(Ballot other) {
+            int byRound = Long.compare(round, other.round);
+            if (byRound != 0) {
+                return byRound;
+            }
+            int byNode = proposer.node().compareTo(other.proposer.node());
+            return byNode != 0 ? byNode : Long.compare(proposer.generation(), other.proposer.generation());
+        }
+
+        boolean isBelow(Ballot other) {
+            return compareTo(other) < 0;
+        }
+    }
+
+    /**
+     * What a member promised, and what it accepted, about one next state of the ring. Immutable.
+     *
+     * @param promised no ballot below this one is accepted any more
+     * @param accepted the ballot in which the state was accepted; {@link Ballot#NONE} if none was
+     */
+    record Vote(
+            RingEpoch epoch,
+            Ballot promised,
+            Ballot accepted,
+            @Nullable RingState state) {
+        static final Vote NONE = new Vote(RingEpoch.NONE, Ballot.NONE, Ballot.NONE, null);
+    }
+
+    /**
+     * Gets the next state of the ring decided: the proposer of Paxos. Confined to the control lane. One attempt at a
+     * time; one that gets no majority in a few rounds is given up, and whoever wants the change tries again.
+     *
+     * <p>Who was refused for the sake of a higher ballot leaves the others alone until its next round of gossip: of two
+     * that tried again at once, each would for ever keep the other one from being accepted.
+     */
+    static final class Proposer {
+        private static final int ATTEMPT_ROUNDS = 4;
+
+        private final PeerId self;
+        private final BiConsumer<NodeId, RingMessage> send;
+        private final Consumer<RingState> decided;
+        private long roundMax;
+        private @Nullable Attempt attempt;
+        private boolean refused;
+
+        /** One ballot. */
+        private static final class Attempt {
+            final Ballot ballot;
+            final List<NodeId> voters;
+            final int required;
+            final SortedSet<NodeId> promised = new TreeSet<>();
+            final SortedSet<NodeId> accepted = new TreeSet<>();
+            RingState value;
+            Ballot valueBallot = Ballot.NONE;
+            boolean accepting;
+            int rounds;
+
+            Attempt(Ballot ballot, List<NodeId> voters, int required, RingState value) {
+                this.ballot = ballot;
+                this.voters = voters;
+                this.required = required;
+                this.value = value;
+            }
+        }
+
+        /**
+         * @param send takes a message to a voter, this member included
+         * @param decided told of each state that this member got decided
+         */
+        Proposer(PeerId self, BiConsumer<NodeId, RingMessage> send, Consumer<RingState> decided) {
+            this.self = self;
+            this.send = send;
+            this.decided = decided;
+        }
+
+        /** Whether an attempt is under way, or the next one has to wait. */
+        boolean isBusy() {
+            return attempt != null || refused;
+        }
+
+        /** Tries to get a state decided; another one may be instead, if somebody else's was about to be. */
+        void propose(RingState next, List<NodeId> voters, int required) {
+            if (isBusy()) {
+                return;
+            }
+            roundMax++;
+            Attempt begun = new Attempt(new Ballot(roundMax, self), List.copyOf(voters), required, next);
+            attempt = begun;
+            ask(begun);
+        }
+
+        /** Asks those who have not answered. What was answered before is answered again in the same way. */
+        private void ask(Attempt current) {
+            RingMessage question = new RingMessage(
+                    current.accepting ? Kind.ACCEPT : Kind.PREPARE,
+                    current.value.epoch(),
+                    current.ballot,
+                    Ballot.NONE,
+                    current.accepting ? current.value : null);
+            SortedSet<NodeId> answered = current.accepting ? current.accepted : current.promised;
+            current.voters.stream()
+                    .filter(voter -> !answered.contains(voter))
+                    .toList()
+                    .forEach(voter -> send.accept(voter, question));
+        }
+
+        /** Takes PROMISE, ACCEPTED or REFUSED. */
+        void onAnswer(NodeId from, RingMessage answer) {
+            roundMax = Math.max(roundMax, answer.ballot().round());
+            Attempt current = attempt;
+            if (current == null || !answer.epoch().equals(current.value.epoch()) || !current.voters.contains(from)) {
+                return;
+            }
+            if (answer.kind() == Kind.REFUSED) {
+                if (current.ballot.isBelow(answer.ballot())) {
+                    attempt = null;
+                    refused = true;
+                }
+            } else if (answer.ballot().equals(current.ballot)) {
+                if (answer.kind() == Kind.PROMISE) {
+                    onPromise(current, from, answer);
+                } else {
+                    onAccepted(current, from);
+                }
+            }
+        }
+
+        /** Asks again, or gives up an attempt that takes too long. To be called once per round of gossip. */
+        void round() {
+            refused = false;
+            Attempt current = attempt;
+            if (current == null) {
+                return;
+            }
+            if (++current.rounds > ATTEMPT_ROUNDS) {
+                attempt = null;
+            } else {
+                ask(current);
+            }
+        }
+
+        /** Lets the next attempt begin before the next round, although the last one was refused. */
+        void hurry() {
+            refused = false;
+        }
+
+        /** The ring is past what is being decided. */
+        void abandon() {
+            attempt = null;
+            refused = false;
+        }
+
+        private void onPromise(Attempt current, NodeId from, RingMessage promise) {
+            current.promised.add(from);
+            RingState theirs = promise.state();
+            if (!current.accepting && theirs != null && current.valueBallot.isBelow(promise.accepted())) {
+                current.value = theirs;
+                current.valueBallot = promise.accepted();
+            }
+            if (!current.accepting && current.promised.size() >= current.required) {
+                current.accepting = true;
+                ask(current);
+            }
+        }
+
+        private void onAccepted(Attempt current, NodeId from) {
+            current.accepted.add(from);
+            if (current.accepted.size() >= current.required && attempt == current) {
+                attempt = null;
+                decided.accept(current.value);
+            }
+        }
+    }
+
+    /**
+     * Votes about the next state of the ring. Confined to the control lane.
+     *
+     * <p>It takes part only in the decision about the number after the one that it knows, so a state of the ring is
+     * built on its predecessor, and the voters of that one are known to all who vote.
+     */
+    static final class Acceptor {
+        private final MembershipSeams seams;
+        private final MemberRecords records;
+        private Vote vote;
+
+        Acceptor(MembershipSeams seams, MemberRecords records, Vote saved) {
+            this.seams = seams;
+            this.records = records;
+            this.vote = saved;
+        }
+
+        /**
+         * Answers PREPARE or ACCEPT.
+         *
+         * @return null if this member has no say in it
+         * @throws io.kvmesh.metadata.NodeStoreException if the vote cannot be saved; then it was not given
+         */
+        @Nullable
+        RingMessage answer(@Nullable RingState known, RingMessage asked) {
+            if (known == null || known.epoch().lineage() != asked.epoch().lineage()) {
+                return null;
+            }
+            if (asked.epoch().number() <= known.epoch().number()) {
+                return RingMessage.told(known);
+            }
+            if (asked.epoch().number() > known.epoch().number() + 1) {
+                return RingMessage.ask(known.epoch());
+            }
+            // The proposer knows whose votes count: that of a member that is away does if all voters are gone for good.
+            if (known.standing(seams.self().node()) != RingState.Standing.MEMBER) {
+                return null;
+            }
+            Vote current =
+                    vote.epoch().equals(asked.epoch()) ? vote : new Vote(asked.epoch(), Ballot.NONE, Ballot.NONE, null);
+            if (asked.ballot().isBelow(current.promised())) {
+                return new RingMessage(Kind.REFUSED, asked.epoch(), current.promised(), Ballot.NONE, null);
+            }
+            return asked.kind() == Kind.PREPARE ? promise(current, asked) : accept(asked);
+        }
+
+        private RingMessage promise(Vote current, RingMessage asked) {
+            save(new Vote(asked.epoch(), asked.ballot(), current.accepted(), current.state()));
+            return new RingMessage(Kind.PROMISE, asked.epoch(), asked.ballot(), current.accepted(), current.state());
+        }
+
+        private @Nullable RingMessage accept(RingMessage asked) {
+            RingState state = asked.state();
+            if (state == null || !state.epoch().equals(asked.epoch())) {
+                return null;
+            }
+            save(new Vote(asked.epoch(), asked.ballot(), asked.ballot(), state));
+            return new RingMessage(Kind.ACCEPTED, asked.epoch(), asked.ballot(), Ballot.NONE, null);
+        }
+
+        private void save(Vote changed) {
+            if (!changed.equals(vote)) {
+                records.save(changed);
+                vote = changed;
+            }
+        }
+
+        /** The state that this member's latest vote is about. */
+        RingEpoch epoch() {
+            return vote.epoch();
+        }
+
+        /** The state that this member has accepted in its latest vote; null if none. */
+        @Nullable
+        RingState accepted() {
+            return vote.state();
+        }
+    }
+}
