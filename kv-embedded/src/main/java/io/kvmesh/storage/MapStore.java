@@ -83,20 +83,26 @@ final class MapStore {
         return cleared;
     }
 
-    /**
-     * The newest cell of a key, or null; with {@code residentOnly} perhaps one that {@link TableReader#isNotResident}
-     * tells.
-     */
+    /** The newest cell of a key, or null; with {@code residentOnly} perhaps {@link StorageEngine#NEEDS_DISK}. */
     @Nullable
     Cell read(Key key, boolean residentOnly) {
+        Newest newest = find(key, true, residentOnly);
+        return newest.needsDisk ? StorageEngine.NEEDS_DISK : newest.cell;
+    }
+
+    /** The version of the cell that {@link #read} returns. Copies no value. */
+    @Nullable
+    Version readVersion(Key key, boolean residentOnly) {
+        Newest newest = find(key, false, residentOnly);
+        return newest.needsDisk ? StorageEngine.NEEDS_DISK.version() : newest.version;
+    }
+
+    /** As {@link #ask}, without a lambda for each read. */
+    private Newest find(Key key, boolean withValue, boolean residentOnly) {
         while (true) {
             MapView current = view;
             try {
-                Cell found = read(current, key, residentOnly);
-                if (!TableReader.isNotResident(found)) {
-                    counts.looked(1);
-                }
-                return found;
+                return find(current, key, withValue, residentOnly);
             } catch (ReleasedException e) {
                 requireReplaced(current);
             }
@@ -107,12 +113,8 @@ final class MapStore {
     @Nullable
     SeenCell see(Key key, boolean residentOnly) {
         return this.<@Nullable SeenCell>ask(current -> {
-            Cell found = read(current, key, residentOnly);
-            if (TableReader.isNotResident(found)) {
-                return null;
-            }
-            counts.looked(1);
-            return new SeenCell(found, current);
+            Newest newest = find(current, key, true, residentOnly);
+            return newest.needsDisk ? null : new SeenCell(newest.cell, current);
         });
     }
 
@@ -138,78 +140,20 @@ final class MapStore {
         }
     }
 
-    private @Nullable Cell read(MapView current, Key key, boolean residentOnly) {
+    private Newest find(MapView current, Key key, boolean withValue, boolean residentOnly) {
         cleared.learn(key.partition(), key.partition());
-        Cell best =
-                readWaiting(current, key, cleared.newest(key, current.active().get(key)));
-        List<TableReader> tables = current.tables();
-        best = tables.isEmpty() ? best : readTables(tables, key, best, residentOnly);
-        if (!TableReader.isNotResident(best)) {
-            requireKnown(current, key, best == null ? null : best.version());
+        Newest newest = new Newest(key, withValue);
+        if (withValue) {
+            newest.take(cleared.newest(key, current.active().get(key)));
+        } else {
+            newest.take(cleared.newest(key, current.active().version(key)));
         }
-        return best;
-    }
-
-    private void requireKnown(MapView current, Key key, @Nullable Version newest) {
-        current.requireKnown(key, newest);
-        cleared.requireKnown(key, newest);
-    }
-
-    private static @Nullable Cell readWaiting(MapView current, Key key, @Nullable Cell first) {
-        Cell best = first;
-        List<Memtable> waiting = current.waiting();
-        for (int i = 0; i < waiting.size(); i++) {
-            Memtable memtable = waiting.get(i);
-            if (best == null || memtable.timestampMicrosMax() >= best.version().timestampMicros()) {
-                best = newest(best, memtable.get(key));
-            }
+        newest.search(current, residentOnly);
+        if (!newest.needsDisk) {
+            cleared.requireKnown(key, newest.version);
+            counts.looked(1);
         }
-        return best;
-    }
-
-    private @Nullable Cell readTables(List<TableReader> tables, Key key, @Nullable Cell first, boolean residentOnly) {
-        Cell best = first;
-        long hash = 0;
-        boolean hashed = false;
-        int checks = 0;
-        int searched = 0;
-        int falsePositives = 0;
-        for (int i = 0; i < tables.size(); i++) {
-            TableReader table = tables.get(i);
-            if (best != null
-                    && table.properties().timestampMicrosMax() < best.version().timestampMicros()) {
-                // The tables behind this one hold nothing newer either.
-                break;
-            }
-            if (!table.covers(key)) {
-                continue;
-            }
-            if (!hashed) {
-                hash = TableReader.hash(key);
-                hashed = true;
-            }
-            checks++;
-            if (!table.mightContain(hash)) {
-                continue;
-            }
-            Cell found = residentOnly ? table.findResident(key) : table.find(key);
-            if (TableReader.isNotResident(found)) {
-                // Who asks again, with leave to read the disk, counts what it took.
-                return found;
-            }
-            searched++;
-            falsePositives += found == null ? 1 : 0;
-            best = newest(best, found);
-        }
-        counts.asked(checks, searched, falsePositives);
-        return best;
-    }
-
-    private static @Nullable Cell newest(@Nullable Cell first, @Nullable Cell second) {
-        if (first == null || second == null) {
-            return first == null ? second : first;
-        }
-        return Cell.newest(first, second);
+        return newest;
     }
 
     /**
@@ -237,31 +181,11 @@ final class MapStore {
         }
         Version known = presentInActive != null ? presentInActive.version() : written;
         // Costs a look at one table's properties as long as stamps ascend.
-        Version newest = VersionLookup.newest(current, key, cleared.newest(key, known), false, counts);
+        Newest found = new Newest(key, false);
+        found.take(cleared.newest(key, known));
+        found.search(current, false);
+        Version newest = found.version;
         return newest != null && newest.isNewerThan(written) ? newest : null;
-    }
-
-    /**
-     * The newest version of a key, that of a tombstone as well, or null; with {@code residentOnly} perhaps one that
-     * {@link TableReader#isNotResident} tells. Copies no value.
-     */
-    @Nullable
-    Version readVersion(Key key, boolean residentOnly) {
-        while (true) {
-            MapView current = view;
-            try {
-                cleared.learn(key.partition(), key.partition());
-                Version active = cleared.newest(key, current.active().version(key));
-                Version found = VersionLookup.newest(current, key, active, residentOnly, counts);
-                if (!TableReader.isNotResident(found)) {
-                    cleared.requireKnown(key, found);
-                    counts.looked(1);
-                }
-                return found;
-            } catch (ReleasedException e) {
-                requireReplaced(current);
-            }
-        }
     }
 
     /** As {@link #read} of each key, in the order of the keys. */
@@ -394,5 +318,101 @@ final class MapStore {
             max = table.timestampMicrosMax() == Long.MAX_VALUE ? max : Math.max(max, table.timestampMicrosMax());
         }
         return max;
+    }
+
+    /** The search for the newest cell of one key, or only for its version. Used by one thread, once. */
+    private final class Newest {
+        private final Key key;
+        private final boolean withValue;
+
+        @Nullable
+        Cell cell;
+
+        @Nullable
+        Version version;
+
+        /** Whether the search has stopped at a block that is not in memory. */
+        boolean needsDisk;
+
+        Newest(Key key, boolean withValue) {
+            this.key = key;
+            this.withValue = withValue;
+        }
+
+        /** Asks all that lies behind the active memtable, and may hold something newer. */
+        void search(MapView current, boolean residentOnly) {
+            List<Memtable> waiting = current.waiting();
+            for (int i = 0; i < waiting.size(); i++) {
+                Memtable memtable = waiting.get(i);
+                if (!mayBeNewer(memtable.timestampMicrosMax())) {
+                    continue;
+                }
+                if (withValue) {
+                    take(memtable.get(key));
+                } else {
+                    take(memtable.version(key));
+                }
+            }
+            if (!current.tables().isEmpty()) {
+                searchTables(current.tables(), residentOnly);
+            }
+            if (!needsDisk) {
+                current.requireKnown(key, version);
+            }
+        }
+
+        private void searchTables(List<TableReader> tables, boolean residentOnly) {
+            long hash = 0;
+            int checks = 0;
+            int searched = 0;
+            int falsePositives = 0;
+            for (int i = 0; i < tables.size(); i++) {
+                TableReader table = tables.get(i);
+                if (!mayBeNewer(table.properties().timestampMicrosMax())) {
+                    // The tables behind this one hold nothing newer either.
+                    break;
+                }
+                if (!table.covers(key)) {
+                    continue;
+                }
+                if (checks++ == 0) {
+                    hash = TableReader.hash(key);
+                }
+                if (!table.mightContain(hash)) {
+                    continue;
+                }
+                try (TableReader.Lookup lookup = table.lookup()) {
+                    needsDisk = !lookup.seek(key, residentOnly);
+                    if (needsDisk) {
+                        // The search that follows, with leave to read the disk, is the one that counts.
+                        return;
+                    }
+                    boolean found = withValue ? take(lookup.cell(key)) : take(lookup.version(key));
+                    searched++;
+                    falsePositives += found ? 0 : 1;
+                }
+            }
+            counts.asked(checks, searched, falsePositives);
+        }
+
+        private boolean mayBeNewer(long timestampMicrosMax) {
+            return version == null || timestampMicrosMax >= version.timestampMicros();
+        }
+
+        /** Returns whether there was a cell. */
+        boolean take(@Nullable Cell found) {
+            if (found != null) {
+                cell = cell == null ? found : Cell.newest(cell, found);
+                version = cell.version();
+            }
+            return found != null;
+        }
+
+        boolean take(@Nullable Version found) {
+            if (found != null && (version == null || found.isNewerThan(version))) {
+                version = found;
+            }
+            return found != null;
+        }
     }
 }

@@ -22,7 +22,6 @@ import io.kvmesh.runtime.RandomSource;
 import io.kvmesh.runtime.Scheduler;
 import io.kvmesh.storage.log.CommitLog;
 import io.kvmesh.storage.sstable.TableOptions;
-import io.kvmesh.storage.sstable.TableReader;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.BitSet;
@@ -460,8 +459,7 @@ public final class StorageEngine implements AutoCloseable {
      */
     public @Nullable Cell readResident(MapId map, Key key) {
         ensureOpen();
-        Cell found = require(map).read(key, true);
-        return TableReader.isNotResident(found) ? NEEDS_DISK : found;
+        return require(map).read(key, true);
     }
 
     /** The version of the cell that {@link #read} returns, without a copy of its value. May read the disk. */
@@ -476,8 +474,7 @@ public final class StorageEngine implements AutoCloseable {
      */
     public @Nullable Version readVersionResident(MapId map, Key key) {
         ensureOpen();
-        Version found = require(map).readVersion(key, true);
-        return TableReader.isNotResident(found) ? NEEDS_DISK.version() : found;
+        return require(map).readVersion(key, true);
     }
 
     /**

@@ -12,6 +12,7 @@ import io.kvmesh.storage.record.ReleasedException;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
@@ -36,9 +37,6 @@ public final class TableReader {
     private static final int RESIDENT = -2;
 
     private static final int ANY_RECORDS = -1;
-
-    /** Stands for a block that is not in the cache. */
-    private static final Cell NOT_RESIDENT = Cell.tombstone(new Version(Long.MIN_VALUE, new NodeId(0)));
 
     private final TableFile file;
     private final TableIndex index;
@@ -137,92 +135,15 @@ public final class TableReader {
 
     /** The cell of a key that the table covers; null if it has none. */
     public @Nullable Cell find(Key key) {
-        int inside = frames.enter();
-        try {
-            return new TableLookups(this).find(key);
-        } finally {
-            frames.leave(inside);
+        try (Lookup lookup = lookup()) {
+            lookup.seek(key, false);
+            return lookup.cell(key);
         }
     }
 
-    /** As {@link #find}, but only the version, without a copy of the value. */
-    public @Nullable Version findVersion(Key key) {
-        int inside = frames.enter();
-        try {
-            return new TableLookups(this).findVersion(key);
-        } finally {
-            frames.leave(inside);
-        }
-    }
-
-    /** As {@link #find}, but one that {@link #isNotResident} tells where the file would have to be read. */
-    public @Nullable Cell findResident(Key key) {
-        int inside = frames.enter();
-        try {
-            return findInMemory(key);
-        } finally {
-            frames.leave(inside);
-        }
-    }
-
-    private @Nullable Cell findInMemory(Key key) {
-        int partition = index.partitionOf(key.bytes());
-        Block entries =
-                residentPartitions != null ? residentPartitions[partition] : slots.get(index.blocks() + partition);
-        if (entries == null) {
-            return NOT_RESIDENT;
-        }
-        int entry = entryOf(entries, partition, key);
-        Block block = slots.get(index.firstBlock(partition) + entry);
-        if (block == null) {
-            return NOT_RESIDENT;
-        }
-        try {
-            return block.find(key.bytes());
-        } catch (MalformedBytesException e) {
-            throw damaged(entries.entryOffset(entry), e);
-        }
-    }
-
-    /** As {@link #findVersion}, but one that {@link #isNotResident} tells where the file would have to be read. */
-    public @Nullable Version findVersionResident(Key key) {
-        int inside = frames.enter();
-        try {
-            return findVersionInMemory(key);
-        } finally {
-            frames.leave(inside);
-        }
-    }
-
-    private @Nullable Version findVersionInMemory(Key key) {
-        int partition = index.partitionOf(key.bytes());
-        Block entries =
-                residentPartitions != null ? residentPartitions[partition] : slots.get(index.blocks() + partition);
-        if (entries == null) {
-            return NOT_RESIDENT.version();
-        }
-        int entry = entryOf(entries, partition, key);
-        Block block = slots.get(index.firstBlock(partition) + entry);
-        if (block == null) {
-            return NOT_RESIDENT.version();
-        }
-        try {
-            return block.findVersion(key.bytes());
-        } catch (MalformedBytesException e) {
-            throw damaged(entries.entryOffset(entry), e);
-        }
-    }
-
-    /** Whether this stands for an answer that needs the file. */
-    @SuppressWarnings("ReferenceEquality")
-    public static boolean isNotResident(@Nullable Cell found) {
-        return found == NOT_RESIDENT;
-    }
-
-    /** As {@link #isNotResident(Cell)}, of a version. */
-    @SuppressWarnings("ReferenceEquality")
-    public static boolean isNotResident(@Nullable Version found) {
-        return found == NOT_RESIDENT.version();
+    /** To be closed soon: until then the cache uses the memory of no dropped block again. */
+    public Lookup lookup() {
+        return new Lookup();
     }
 
     /**
@@ -230,18 +151,15 @@ public final class TableReader {
      * that it does not have. Each block is read once. Returns how many data blocks were looked at.
      */
     public int findAll(List<Key> ascending, @Nullable Cell[] found) {
-        int inside = frames.enter();
-        try {
-            TableLookups lookups = new TableLookups(this);
+        try (Lookup lookup = lookup()) {
             for (int i = 0; i < found.length; i++) {
                 Key key = ascending.get(i);
                 Invariants.check(
                         i == 0 || ascending.get(i - 1).compareTo(key) <= 0, "the keys of a lookup do not ascend");
-                found[i] = lookups.find(key);
+                lookup.seek(key, false);
+                found[i] = lookup.cell(key);
             }
-            return lookups.blocks();
-        } finally {
-            frames.leave(inside);
+            return lookup.blocks;
         }
     }
 
@@ -301,7 +219,7 @@ public final class TableReader {
     }
 
     /** A data block for a look-up, which has entered. The cache may take it in. */
-    Block block(Block entries, int partition, int entry) {
+    private Block block(Block entries, int partition, int entry) {
         int number = index.firstBlock(partition) + entry;
         Block cached = slots.get(number);
         if (cached != null) {
@@ -473,5 +391,76 @@ public final class TableReader {
     @Override
     public String toString() {
         return file.path().toString();
+    }
+
+    /** Finds keys that ascend, and keeps the block of the last one for the next one. Used by one thread. */
+    public final class Lookup implements AutoCloseable {
+        private final int inside = frames.enter();
+        private int partition = -1;
+        private @Nullable Block entries;
+        private int entry;
+        private @Nullable Block block;
+
+        /** How many data blocks were looked at. */
+        private int blocks;
+
+        private Lookup() {}
+
+        /**
+         * Moves to the only block that can have a key which the table covers.
+         *
+         * @param residentOnly whether the file must not be read
+         * @return false if the block is not in memory and must not be read
+         */
+        public boolean seek(Key key, boolean residentOnly) {
+            int wanted = index.partitionOf(key.bytes());
+            if (entries == null || wanted != partition) {
+                entries = residentOnly && residentPartitions == null
+                        ? slots.get(index.blocks() + wanted)
+                        : partition(wanted);
+                partition = wanted;
+                block = null;
+            }
+            Block current = entries;
+            if (current == null) {
+                return false;
+            }
+            int wantedEntry = entryOf(current, partition, key);
+            if (block == null || wantedEntry != entry) {
+                block = residentOnly
+                        ? slots.get(index.firstBlock(partition) + wantedEntry)
+                        : block(current, partition, wantedEntry);
+                entry = wantedEntry;
+                blocks++;
+            }
+            return block != null;
+        }
+
+        /** The cell of the key that was sought; null if the table has none. */
+        public @Nullable Cell cell(Key key) {
+            try {
+                return Objects.requireNonNull(block).find(key.bytes());
+            } catch (MalformedBytesException e) {
+                throw damagedHere(e);
+            }
+        }
+
+        /** The version of that cell, without a copy of the value. */
+        public @Nullable Version version(Key key) {
+            try {
+                return Objects.requireNonNull(block).findVersion(key.bytes());
+            } catch (MalformedBytesException e) {
+                throw damagedHere(e);
+            }
+        }
+
+        private CorruptDataException damagedHere(MalformedBytesException cause) {
+            return damaged(Objects.requireNonNull(entries).entryOffset(entry), cause);
+        }
+
+        @Override
+        public void close() {
+            frames.leave(inside);
+        }
     }
 }

@@ -108,7 +108,7 @@ final class TableBench {
         long found = 0;
         long start = CPU.getCurrentThreadCpuTime();
         for (int i = 0; i < records; i++) {
-            found += table.findVersion(key(random.nextInt(records))) == null ? 0 : 1;
+            found += TableTest.versionOf(table, key(random.nextInt(records))) == null ? 0 : 1;
         }
         report(options, "cached version (" + found + " found)", start, records);
     }

@@ -87,7 +87,7 @@ class TableTest {
                 Key key = entry.getKey();
                 found.put(key, table.find(key));
                 if (!table.mightContain(TableReader.hash(key))
-                        || !entry.getValue().version().equals(table.findVersion(key))) {
+                        || !entry.getValue().version().equals(versionOf(table, key))) {
                     fail("the table does not know " + key);
                 }
             }
@@ -247,8 +247,9 @@ class TableTest {
         TableReader table = TableFixture.open(path, cache);
         Map<Key, @Nullable Cell> seen = new HashMap<>();
         for (Key key : records.keySet()) {
-            Cell resident = table.findResident(key);
-            seen.put(key, TableReader.isNotResident(resident) ? table.find(key) : resident);
+            try (TableReader.Lookup lookup = table.lookup()) {
+                seen.put(key, lookup.seek(key, true) ? lookup.cell(key) : table.find(key));
+            }
         }
         assertThat(seen).isEqualTo(records);
         assertThat(cache.figures().sizeBytes()).isBetween(40_000L, 60_000L);
@@ -289,5 +290,12 @@ class TableTest {
                 .hasMessageContaining("bloomBitsPerKey 0");
         assertThatThrownBy(() -> TableOptions.ofBlockBytes(4096).withBloomBitsPerKey(33))
                 .hasMessageContaining("bloomBitsPerKey 33");
+    }
+
+    static @Nullable Version versionOf(TableReader table, Key key) {
+        try (TableReader.Lookup lookup = table.lookup()) {
+            lookup.seek(key, false);
+            return lookup.version(key);
+        }
     }
 }
