@@ -27,7 +27,6 @@ import io.kvmesh.repair.DamageRepair;
 import io.kvmesh.repair.DirectoryHistory;
 import io.kvmesh.repair.ForgettableDeletions;
 import io.kvmesh.repair.GivingUp;
-import io.kvmesh.repair.HandOver;
 import io.kvmesh.repair.MerkleService;
 import io.kvmesh.repair.Rebuild;
 import io.kvmesh.repair.RepairHistory;
@@ -169,7 +168,7 @@ final class Mesh implements Membership.Listener {
         rebuild =
                 new Rebuild(repairSeams, repairHistory, fence, config.gcGrace().toNanos() / 1_000, this::useStore);
         directoryHistory = new DirectoryHistory(repairSeams, rebuild, this::useStore);
-        givingUp = new GivingUp(repairSeams, repairHistory, this::origin, membership::handedOver);
+        givingUp = new GivingUp(repairSeams, repairHistory, membership::handedOver);
         briefings = new Briefings(repairSeams, this::isReady, membership::onAttendanceNews);
         new MapLists(engine, fence).register(messenger);
         new ReplicaService(engine, stamps, environment.scheduler(), replica).register(messenger);
@@ -281,11 +280,6 @@ final class Mesh implements Membership.Listener {
     private boolean await(Signal signal, long nanos) {
         environment.blocking().awaitInterrupted(signal, environment.clock().monotonicNanos() + nanos);
         return signal.isFired();
-    }
-
-    /** Where this member has from what it hands over. */
-    private HandOver.Origin origin() {
-        return view().isMerging() ? HandOver.Origin.OTHER_RING : HandOver.Origin.THIS_RING;
     }
 
     /** Whether nothing is stored here that is not this member's by the present state of the ring. */

@@ -12,7 +12,6 @@ import java.util.BitSet;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -43,18 +42,10 @@ public final class GivingUp {
 
     private final RepairSeams seams;
     private final RepairHistory history;
-    private final Supplier<HandOver.Origin> origin;
     private final Runnable onNothingLeft;
     private final Job job;
     /** What was handed over and is still stored. */
     private final BitSet handed = new BitSet();
-    /** What all replicas have that were alive, while others were not. */
-    private final BitSet offered = new BitSet();
-
-    private int aliveCount;
-    private @Nullable RingEpoch offeredAt;
-    /** What the present pass is still to hand over. */
-    private BitSet toHand = new BitSet();
 
     private boolean dropping;
 
@@ -65,22 +56,36 @@ public final class GivingUp {
     /** The state of the ring under which nothing may be dropped, since the next one may give something. */
     private @Nullable RingEpoch wayMadeAt;
 
-    private long pushed;
-    private long withheld;
-    /** Why something could not be given up in this pass, and in the one before. */
-    private @Nullable String obstacle;
+    /** Used by the job only. */
+    private Offers offers = new Offers(RingEpoch.NONE, 0, new BitSet());
 
-    private @Nullable String lastObstacle;
+    private Progress progress = new Progress(0, 0, 0, null);
 
     /**
-     * @param origin where this member has from what it gives up
+     * Partitions that the living replicas got while others were down. They are not offered again until the ring or the
+     * number of living members changes.
+     */
+    private record Offers(RingEpoch epoch, int aliveCount, BitSet partitions) {}
+
+    /**
+     * What people are told.
+     *
+     * @param toHand how many partitions the present pass is still to hand over
+     * @param obstacle why the last pass could not give up everything
+     */
+    private record Progress(
+            int toHand,
+            long pushed,
+            long withheld,
+            @Nullable String obstacle) {}
+
+    /**
      * @param onNothingLeft told in the background, whenever a look found nothing that is to be given up
      */
-    public GivingUp(
-            RepairSeams seams, RepairHistory history, Supplier<HandOver.Origin> origin, Runnable onNothingLeft) {
+    public GivingUp(RepairSeams seams, RepairHistory history, Runnable onNothingLeft) {
         this.seams = seams;
         this.history = history;
-        this.origin = origin;
+
         this.onNothingLeft = onNothingLeft;
         this.job = seams.jobs().add("giving up partitions", this::pass);
     }
@@ -124,20 +129,20 @@ public final class GivingUp {
 
     /** What is being given up, for people; empty if nothing is. */
     public synchronized Optional<String> progress() {
-        int left = handed.cardinality() + toHand.cardinality();
-        if (left == 0 && lastObstacle == null) {
+        int left = handed.cardinality() + progress.toHand;
+        if (left == 0 && progress.obstacle == null) {
             return Optional.empty();
         }
-        String reason = lastObstacle == null ? "" : "; it waits: " + lastObstacle;
-        return Optional.of("giving up partitions, " + toHand.cardinality() + " to hand over and " + handed.cardinality()
-                + " to drop, " + pushed + " cells that others lacked and " + withheld
+        String reason = progress.obstacle == null ? "" : "; it waits: " + progress.obstacle;
+        return Optional.of("giving up partitions, " + progress.toHand + " to hand over and " + handed.cardinality()
+                + " to drop, " + progress.pushed + " cells that others lacked and " + progress.withheld
                 + " withheld so far" + reason);
     }
 
     /** Why this member cannot hand over what it has from another ring; empty if nothing is in the way. */
     public synchronized Optional<String> hindrance() {
-        return Optional.ofNullable(lastObstacle)
-                .filter(reason -> origin.get() == HandOver.Origin.OTHER_RING)
+        return Optional.ofNullable(progress.obstacle)
+                .filter(reason -> origin() == HandOver.Origin.OTHER_RING)
                 .map("it cannot hand over what it has from another ring: "::concat);
     }
 
@@ -149,25 +154,24 @@ public final class GivingUp {
             return WRITES_PAUSE_NANOS;
         }
         boolean dropped = false;
+        String obstacle = null;
         try {
             BitSet found = look(view);
-            List<MapDescriptor> aside = found.isEmpty() || origin.get() == HandOver.Origin.THIS_RING
+            BitSet toHand = notHandedOf(found);
+            List<MapDescriptor> aside = found.isEmpty() || origin() == HandOver.Origin.THIS_RING
                     ? List.of()
                     : MapExchange.contradicted(seams);
-            for (int partition = nextToHand(); partition >= 0; partition = nextToHand()) {
-                handOver(partition, aside);
+            for (int partition : toHand.stream().toArray()) {
+                String failure = handOver(partition, aside);
+                obstacle = failure == null ? obstacle : "partition " + partition + ": " + failure;
             }
             dropped = !found.isEmpty() && drop();
         } catch (KvException e) {
-            hindered(String.valueOf(e.getMessage()));
+            obstacle = String.valueOf(e.getMessage());
         }
-        long pauseNanos = endPass();
+        long pauseNanos = endPass(obstacle);
         // To see that nothing came meanwhile.
         return dropped ? 0 : pauseNanos;
-    }
-
-    private synchronized void hindered(String reason) {
-        obstacle = reason;
     }
 
     /** What is stored here and is not this member's. */
@@ -175,14 +179,15 @@ public final class GivingUp {
         if (view.ring().members().isEmpty()) {
             return new BitSet();
         }
-        forgetOffers(view);
+        if (view.aliveCount() != offers.aliveCount || !view.epoch().equals(offers.epoch)) {
+            offers = new Offers(view.epoch(), view.aliveCount(), new BitSet());
+        }
         BitSet strange = keptBy(view);
         strange.flip(0, view.ring().partitioner().partitions());
         BitSet found = StoredPartitions.find(seams.engine(), strange);
         synchronized (this) {
             handed.and(found);
-            toHand = (BitSet) found.clone();
-            toHand.andNot(handed);
+
             nothingLeftAt = found.isEmpty() ? view.epoch() : null;
         }
         if (found.isEmpty()) {
@@ -191,15 +196,6 @@ public final class GivingUp {
             LOG.info("{} partitions are stored here that the ring gives to others: they are given up", found);
         }
         return found;
-    }
-
-    /** Others are there by now, or replicas. */
-    private synchronized void forgetOffers(ClusterView view) {
-        if (view.aliveCount() != aliveCount || !view.epoch().equals(offeredAt)) {
-            aliveCount = view.aliveCount();
-            offeredAt = view.epoch();
-            offered.clear();
-        }
     }
 
     /** What a ring gives to this member, whatever has to be done for it yet. What it is losing is not of these. */
@@ -216,26 +212,33 @@ public final class GivingUp {
         return kept;
     }
 
-    /** Negative if that was all. */
-    private synchronized int nextToHand() {
-        return toHand.nextSetBit(0);
+    private synchronized BitSet notHandedOf(BitSet found) {
+        BitSet toHand = (BitSet) found.clone();
+        toHand.andNot(handed);
+        progress = new Progress(toHand.cardinality(), progress.pushed, progress.withheld, progress.obstacle);
+        return toHand;
     }
 
-    private void handOver(int partition, List<MapDescriptor> aside) {
+    private HandOver.Origin origin() {
+        return seams.view().get().isMerging() ? HandOver.Origin.OTHER_RING : HandOver.Origin.THIS_RING;
+    }
+
+    /** The living replicas get a partition at once, and all get it when all live. Returns why it must stay, or null. */
+    private @Nullable String handOver(int partition, List<MapDescriptor> aside) {
         NodeId absent = absentReplica(partition);
-        HandOver.Result result = absent == null || isToBeOffered(partition)
-                ? HandOver.run(seams, history, partition, origin.get(), aside)
+        HandOver.Result result = absent == null || !offers.partitions.get(partition)
+                ? HandOver.run(seams, history, partition, origin(), aside)
                 : HandOver.Result.failed("member " + absent + " is not alive");
+        if (result.withTheLiving()) {
+            offers.partitions.set(partition);
+        }
         synchronized (this) {
-            toHand.clear(partition);
-            pushed += result.pushed();
-            withheld += result.withheld();
-            if (result.withTheLiving()) {
-                offered.set(partition);
-            }
-            if (result.failure() != null) {
-                obstacle = "partition " + partition + ": " + result.failure();
-            } else if (!keptBy(seams.view().get()).get(partition)) {
+            progress = new Progress(
+                    progress.toHand - 1,
+                    progress.pushed + result.pushed(),
+                    progress.withheld + result.withheld(),
+                    progress.obstacle);
+            if (result.failure() == null && !keptBy(seams.view().get()).get(partition)) {
                 handed.set(partition);
             }
         }
@@ -245,11 +248,7 @@ public final class GivingUp {
                     result.withheld(),
                     partition);
         }
-    }
-
-    /** It is given at once to those who are there, and to all of them when all are. */
-    private synchronized boolean isToBeOffered(int partition) {
-        return !offered.get(partition);
+        return result.failure();
     }
 
     private @Nullable NodeId absentReplica(int partition) {
@@ -303,13 +302,12 @@ public final class GivingUp {
     }
 
     /** Tells after how long another pass is due. */
-    private synchronized long endPass() {
+    private synchronized long endPass(@Nullable String obstacle) {
         boolean waits = obstacle != null || !handed.isEmpty();
-        if (obstacle != null && !obstacle.equals(lastObstacle)) {
+        if (obstacle != null && !obstacle.equals(progress.obstacle)) {
             LOG.info("Partitions cannot be given up yet: {}", obstacle);
         }
-        lastObstacle = obstacle;
-        obstacle = null;
+        progress = new Progress(progress.toHand, progress.pushed, progress.withheld, obstacle);
         long pauseNanos = waits ? retryNanos : LOOK_NANOS;
         retryNanos = waits ? Math.min(RETRY_NANOS_MAX, 2 * retryNanos) : RETRY_NANOS_MIN;
         return pauseNanos;

@@ -53,8 +53,8 @@ final class KnownRings {
         return holders.removeAll(member.store().admin().away()) ? Math.max(1, holders.size()) : holders.size();
     }
 
-    /** Notes who holds a key by now, as a member sees it that has opened the map, and returns how many these are. */
-    int lookForReplicas(SimMember member, String key) {
+    /** Notes who holds a key by now, as a member sees it that has opened the map. */
+    void lookForReplicas(SimMember member, String key) {
         for (SimMember other : cluster.running()) {
             if (other.isOpen()) {
                 numbers.put(other.store().admin().nodeId(), other.index());
@@ -65,7 +65,6 @@ final class KnownRings {
         holders.stream()
                 .filter(numbers::containsKey)
                 .forEach(holder -> seen.put(numbers.get(holder), cluster.loop().nowNanos()));
-        return holders.size();
     }
 
     /**
