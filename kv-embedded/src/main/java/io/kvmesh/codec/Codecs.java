@@ -1,6 +1,9 @@
 package io.kvmesh.codec;
 
 import io.kvmesh.api.CodecException;
+import io.kvmesh.codec.ObjectTypes.MissingTypes;
+import io.kvmesh.codec.ScalarForms.ScalarForm;
+import io.kvmesh.codec.ScalarForms.ScalarValueCodec;
 import java.lang.reflect.Type;
 import java.util.List;
 import java.util.Map;

@@ -1,9 +1,17 @@
 package io.kvmesh.codec;
 
+import com.esotericsoftware.kryo.kryo5.Kryo;
 import com.esotericsoftware.kryo.kryo5.Serializer;
+import com.esotericsoftware.kryo.kryo5.io.Input;
+import com.esotericsoftware.kryo.kryo5.io.Output;
+import java.lang.reflect.Array;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Collection;
 import java.util.Collections;
+import java.util.Comparator;
+import java.util.EnumSet;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
@@ -12,11 +20,16 @@ import java.util.LinkedList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.SortedMap;
+import java.util.SortedSet;
+import java.util.Spliterator;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.UnaryOperator;
+import org.jspecify.annotations.Nullable;
 
-/** The collections of the Java library and their codes, which are part of the format. Stateless. */
+/** How arrays and the collections of the Java library are written. Their codes are part of the format. Stateless. */
 final class Containers {
     static final int ENUM_SET = 40;
     static final int ARRAY = 47;
@@ -50,6 +63,11 @@ final class Containers {
             Map.entry("java.util.Collections$EmptyMap", IMMUTABLE_MAP),
             Map.entry("java.util.Collections$SingletonMap", IMMUTABLE_MAP),
             Map.entry("java.util.Collections$UnmodifiableMap", IMMUTABLE_MAP));
+    /** How many places are made before their elements were read. */
+    private static final int PRESIZED_MAX = 1_024;
+
+    private static final int NATURAL = 0;
+    private static final int REVERSED = 1;
 
     /** One collection class, its code and its serializer. */
     record Container(Class<?> type, int code, Serializer<?> serializer) {}
@@ -93,5 +111,291 @@ final class Containers {
 
     private static Container map(Graph graph, Class<?> type, int code, MapSerializer.Factory factory) {
         return new Container(type, code, new MapSerializer(graph, factory, map -> map));
+    }
+
+    /** Lists, sets and queues: the order of sorted ones, a count, the elements. Not safe for several threads. */
+    private static final class CollectionSerializer extends Serializer<Collection<?>> {
+        /** Makes the collection of what was read. */
+        interface Factory {
+            Collection<?> from(List<Object> elements, @Nullable Comparator<Object> order);
+        }
+
+        /** Makes a collection that is not sorted. */
+        interface Simple {
+            Collection<?> from(List<Object> elements);
+        }
+
+        private final Graph graph;
+        private final Factory factory;
+
+        CollectionSerializer(Graph graph, Factory factory) {
+            this.graph = graph;
+            this.factory = factory;
+        }
+
+        @Override
+        public void write(Kryo kryo, Output out, Collection<?> collection) {
+            if (collection instanceof SortedSet<?> sorted) {
+                writeOrder(out, sorted.comparator());
+            } else {
+                refuseHiddenOrder(collection);
+            }
+            Object[] elements = collection.toArray();
+            out.writeVarInt(elements.length, true);
+            int start = out.position();
+            int[] ends = new int[elements.length];
+            for (int i = 0; i < elements.length; i++) {
+                try {
+                    graph.write(kryo, out, elements[i]);
+                } catch (RuntimeException e) {
+                    throw CodecFault.within("[" + i + "]", e);
+                }
+                ends[i] = out.position();
+            }
+            if (isUnordered(collection.getClass())) {
+                sort(out.getBuffer(), start, ends);
+            }
+        }
+
+        @Override
+        public Collection<?> read(Kryo kryo, Input in, Class<? extends Collection<?>> type) {
+            DeclaredType element = graph.declared().argument(0);
+            Comparator<Object> order = type.equals(TreeSet.class) ? readOrder(in) : null;
+            int count = Sizes.read(in);
+            List<Object> elements = new ArrayList<>(Math.min(count, PRESIZED_MAX));
+            for (int i = 0; i < count; i++) {
+                try {
+                    elements.add(graph.readElement(kryo, in, element));
+                } catch (RuntimeException e) {
+                    throw CodecFault.within("[" + i + "]", e);
+                }
+            }
+            return factory.from(elements, order);
+        }
+
+        private static boolean isUnordered(Class<?> type) {
+            return type == HashSet.class || type.getName().startsWith("java.util.ImmutableCollections$Set");
+        }
+    }
+
+    /** Maps: the order of sorted ones, a count, then key and value of each entry. Not safe for several threads. */
+    private static final class MapSerializer extends Serializer<Map<?, ?>> {
+        /** Makes the empty map that entries are put into. */
+        interface Factory {
+            Map<Object, Object> create(@Nullable Comparator<Object> order);
+        }
+
+        private final Graph graph;
+        private final Factory factory;
+        private final UnaryOperator<Map<Object, Object>> finisher;
+
+        MapSerializer(Graph graph, Factory factory, UnaryOperator<Map<Object, Object>> finisher) {
+            this.graph = graph;
+            this.factory = factory;
+            this.finisher = finisher;
+        }
+
+        @Override
+        public void write(Kryo kryo, Output out, Map<?, ?> map) {
+            if (map instanceof SortedMap<?, ?> sorted) {
+                writeOrder(out, sorted.comparator());
+            } else {
+                refuseHiddenOrder(map.keySet());
+            }
+            Map.Entry<?, ?>[] entries = map.entrySet().toArray(new Map.Entry<?, ?>[0]);
+            out.writeVarInt(entries.length, true);
+            int start = out.position();
+            int[] ends = new int[entries.length];
+            for (int i = 0; i < entries.length; i++) {
+                try {
+                    graph.write(kryo, out, entries[i].getKey());
+                    graph.write(kryo, out, entries[i].getValue());
+                } catch (RuntimeException e) {
+                    throw CodecFault.within("[" + i + "]", e);
+                }
+                ends[i] = out.position();
+            }
+            if (isUnordered(map.getClass())) {
+                sort(out.getBuffer(), start, ends);
+            }
+        }
+
+        @Override
+        @SuppressWarnings("NullAway") // Whether a null is allowed is for the map to say.
+        public Map<?, ?> read(Kryo kryo, Input in, Class<? extends Map<?, ?>> type) {
+            DeclaredType declared = graph.declared();
+            Comparator<Object> order = type.equals(TreeMap.class) ? readOrder(in) : null;
+            int count = Sizes.read(in);
+            Map<Object, Object> map = factory.create(order);
+            for (int i = 0; i < count; i++) {
+                try {
+                    Object key = graph.readElement(kryo, in, declared.argument(0));
+                    map.put(key, graph.readElement(kryo, in, declared.argument(1)));
+                } catch (RuntimeException e) {
+                    throw CodecFault.within("[" + i + "]", e);
+                }
+            }
+            return finisher.apply(map);
+        }
+
+        private static boolean isUnordered(Class<?> type) {
+            return type == HashMap.class
+                    || type == ConcurrentHashMap.class
+                    || type.getName().startsWith("java.util.ImmutableCollections$Map");
+        }
+    }
+
+    /** An optional: its content, or null. Not safe for several threads. */
+    private static final class OptionalSerializer extends Serializer<Optional<?>> {
+        private final Graph graph;
+
+        OptionalSerializer(Graph graph) {
+            this.graph = graph;
+        }
+
+        @Override
+        public void write(Kryo kryo, Output out, Optional<?> optional) {
+            graph.write(kryo, out, optional.orElse(null));
+        }
+
+        @Override
+        public Optional<?> read(Kryo kryo, Input in, Class<? extends Optional<?>> type) {
+            return Optional.ofNullable(
+                    graph.readElement(kryo, in, graph.declared().argument(0)));
+        }
+    }
+
+    /** Arrays of objects: the class of the elements, a count, the elements. Not safe for several threads. */
+    static final class ArraySerializer extends Serializer<Object[]> {
+        private final TypeResolver resolver;
+        private final Graph graph;
+
+        ArraySerializer(TypeResolver resolver, Graph graph) {
+            this.resolver = resolver;
+            this.graph = graph;
+        }
+
+        @Override
+        public void write(Kryo kryo, Output out, Object[] array) {
+            resolver.writeElementClass(out, array.getClass().getComponentType());
+            out.writeVarInt(array.length, true);
+            for (int i = 0; i < array.length; i++) {
+                try {
+                    graph.write(kryo, out, array[i]);
+                } catch (RuntimeException e) {
+                    throw CodecFault.within("[" + i + "]", e);
+                }
+            }
+        }
+
+        @Override
+        public Object[] read(Kryo kryo, Input in, Class<? extends Object[]> ignored) {
+            DeclaredType element = graph.declared().argument(0);
+            Class<?> elementClass = resolver.readElementClass(in, 0);
+            int count = Sizes.read(in);
+            List<Object> elements = new ArrayList<>(Math.min(count, PRESIZED_MAX));
+            for (int i = 0; i < count; i++) {
+                try {
+                    elements.add(graph.readElement(kryo, in, element));
+                } catch (RuntimeException e) {
+                    throw CodecFault.within("[" + i + "]", e);
+                }
+            }
+            // An element of another class than announced is refused here.
+            return elements.toArray((Object[]) Array.newInstance(elementClass, 0));
+        }
+    }
+
+    /** A set of enum constants: the enum, a count, the names. Not safe for several threads. */
+    @SuppressWarnings({"rawtypes", "unchecked"}) // Which enum it is becomes known only from the bytes.
+    static final class EnumSetSerializer extends Serializer<EnumSet> {
+        private final TypeResolver resolver;
+
+        EnumSetSerializer(TypeResolver resolver) {
+            this.resolver = resolver;
+        }
+
+        @Override
+        public void write(Kryo kryo, Output out, EnumSet set) {
+            // A set does not tell its enum, but it and its complement together have all constants.
+            EnumSet<?> nonEmpty = set.isEmpty() ? EnumSet.complementOf(set) : set;
+            if (nonEmpty.isEmpty()) {
+                throw new CodecFault("a set of an enum without constants cannot be written");
+            }
+            resolver.writeElementClass(out, nonEmpty.iterator().next().getDeclaringClass());
+            out.writeVarInt(set.size(), true);
+            for (Object constant : set) {
+                Sizes.writeText(out, ((Enum<?>) constant).name());
+            }
+        }
+
+        @Override
+        public EnumSet read(Kryo kryo, Input in, Class<? extends EnumSet> ignored) {
+            Class<?> type = resolver.readElementClass(in, 0);
+            if (!type.isEnum()) {
+                throw new MalformedBytesException("an enum set is one of " + type.getName() + ", which is no enum");
+            }
+            int count = Sizes.read(in);
+            EnumSet set = EnumSet.noneOf((Class<? extends Enum>) type);
+            for (int i = 0; i < count; i++) {
+                set.add(Enum.valueOf((Class<? extends Enum>) type, Sizes.readText(in)));
+            }
+            return set;
+        }
+    }
+
+    /**
+     * Puts elements into the order of their bytes. Collections without an order of their own are written so, for equal
+     * ones to have equal bytes, whatever they held before and whatever the JVM.
+     *
+     * @param ends where each element ends; the first begins at {@code start}
+     */
+    private static void sort(byte[] buffer, int start, int[] ends) {
+        if (ends.length < 2) {
+            return;
+        }
+        byte[][] chunks = new byte[ends.length][];
+        int from = start;
+        for (int i = 0; i < ends.length; i++) {
+            chunks[i] = Arrays.copyOfRange(buffer, from, ends[i]);
+            from = ends[i];
+        }
+        Arrays.sort(chunks, Arrays::compareUnsigned);
+        int to = start;
+        for (byte[] chunk : chunks) {
+            System.arraycopy(chunk, 0, buffer, to, chunk.length);
+            to += chunk.length;
+        }
+    }
+
+    /** A view hides that its collection is sorted, but the order in which elements come tells it. */
+    private static void refuseHiddenOrder(Collection<?> elements) {
+        Spliterator<?> walk = elements.spliterator();
+        if (walk.hasCharacteristics(Spliterator.SORTED)) {
+            requireKnown(walk.getComparator());
+        }
+    }
+
+    private static void requireKnown(@Nullable Comparator<?> comparator) {
+        if (comparator != null
+                && !comparator.equals(Comparator.naturalOrder())
+                && !comparator.equals(Collections.reverseOrder())) {
+            throw new CodecFault("the collection is sorted by "
+                    + comparator.getClass().getName() + "; only natural and reverse order can be written");
+        }
+    }
+
+    private static void writeOrder(Output out, @Nullable Comparator<?> comparator) {
+        requireKnown(comparator);
+        out.writeByte(Collections.reverseOrder().equals(comparator) ? REVERSED : NATURAL);
+    }
+
+    /** Null stands for the natural order. */
+    private static @Nullable Comparator<Object> readOrder(Input in) {
+        int order = in.readByte();
+        if (order != NATURAL && order != REVERSED) {
+            throw new MalformedBytesException("a sorted collection has the unknown order " + order);
+        }
+        return order == NATURAL ? null : Collections.reverseOrder();
     }
 }

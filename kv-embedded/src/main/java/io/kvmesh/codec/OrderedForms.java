@@ -6,7 +6,10 @@ import java.time.Instant;
 import java.time.LocalDate;
 import java.time.LocalDateTime;
 import java.time.LocalTime;
+import java.util.Arrays;
 import java.util.UUID;
+import java.util.function.BiConsumer;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -212,5 +215,116 @@ final class OrderedForms {
 
     private static LocalTime readTime(ByteReader in) {
         return LocalTime.ofNanoOfDay(in.readLong());
+    }
+
+    /**
+     * How one type of key lies in bytes so that unsigned byte order is its natural order. Immutable. Each type has two
+     * forms: the plain one ends where the key ends; the delimited one tells its own end, so that further components may
+     * follow without disturbing the order. Types of fixed size have one form for both.
+     */
+    abstract static class OrderedForm<T> {
+        private final String name;
+
+        OrderedForm(String name) {
+            this.name = name;
+        }
+
+        final String name() {
+            return name;
+        }
+
+        abstract void write(ByteWriter out, T value);
+
+        abstract T read(ByteReader in);
+
+        void writeDelimited(ByteWriter out, T value) {
+            write(out, value);
+        }
+
+        T readDelimited(ByteReader in) {
+            return read(in);
+        }
+    }
+
+    /**
+     * Types that are byte strings: text and byte arrays. Immutable. The delimited form writes a zero byte as 00 FF and
+     * ends with 00 00: the end sorts before every byte that may follow, so a prefix sorts before its extensions.
+     */
+    private static final class OrderedBytes<T> extends OrderedForm<T> {
+        private static final int ESCAPE = 0x00;
+        private static final int ESCAPED_ZERO = 0xFF;
+        private static final int END = 0x00;
+
+        private final Function<T, byte[]> toBytes;
+        private final Function<byte[], T> fromBytes;
+
+        OrderedBytes(String name, Function<T, byte[]> toBytes, Function<byte[], T> fromBytes) {
+            super(name);
+            this.toBytes = toBytes;
+            this.fromBytes = fromBytes;
+        }
+
+        @Override
+        void write(ByteWriter out, T value) {
+            out.putBytes(toBytes.apply(value));
+        }
+
+        @Override
+        T read(ByteReader in) {
+            return fromBytes.apply(in.readBytes(in.remaining()));
+        }
+
+        @Override
+        void writeDelimited(ByteWriter out, T value) {
+            for (byte next : toBytes.apply(value)) {
+                out.putByte(next);
+                if (next == ESCAPE) {
+                    out.putByte(ESCAPED_ZERO);
+                }
+            }
+            out.putByte(ESCAPE).putByte(END);
+        }
+
+        @Override
+        T readDelimited(ByteReader in) {
+            byte[] plain = new byte[in.remaining()];
+            int length = 0;
+            while (true) {
+                int next = in.readUnsignedByte();
+                if (next == ESCAPE) {
+                    int mark = in.readUnsignedByte();
+                    if (mark == END) {
+                        return fromBytes.apply(Arrays.copyOf(plain, length));
+                    }
+                    if (mark != ESCAPED_ZERO) {
+                        throw new MalformedBytesException(
+                                "a zero byte is followed by " + mark + " instead of 0 or 255");
+                    }
+                }
+                plain[length++] = (byte) next;
+            }
+        }
+    }
+
+    /** Types that always take the same number of bytes, or tell their own size in front. Immutable. */
+    private static final class OrderedFixed<T> extends OrderedForm<T> {
+        private final BiConsumer<ByteWriter, T> writer;
+        private final Function<ByteReader, T> reader;
+
+        OrderedFixed(String name, BiConsumer<ByteWriter, T> writer, Function<ByteReader, T> reader) {
+            super(name);
+            this.writer = writer;
+            this.reader = reader;
+        }
+
+        @Override
+        void write(ByteWriter out, T value) {
+            writer.accept(out, value);
+        }
+
+        @Override
+        T read(ByteReader in) {
+            return reader.apply(in);
+        }
     }
 }

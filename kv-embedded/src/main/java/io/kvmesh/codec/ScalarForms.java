@@ -1,5 +1,6 @@
 package io.kvmesh.codec;
 
+import io.kvmesh.api.CodecException;
 import java.lang.reflect.Array;
 import java.math.BigDecimal;
 import java.math.BigInteger;
@@ -394,5 +395,84 @@ final class ScalarForms {
         LocalDateTime local = readDateTime(in);
         ZoneOffset offset = readOffset(in);
         return ZonedDateTime.ofLocal(local, ZoneId.of(readText(in)), offset);
+    }
+
+    /**
+     * How a value of one type of the Java library lies in bytes. Immutable. The form does not tell its own end: whoever
+     * embeds it writes its size.
+     *
+     * @param code the number that stands in front of such a value; never given to another type
+     * @param name the type's name in the map's descriptor, without the version
+     * @param writer appends the value
+     * @param reader reads a value from bytes that hold it and nothing else
+     */
+    record ScalarForm<T>(
+            Class<T> type, int code, String name, BiConsumer<ByteWriter, T> writer, Function<ByteReader, T> reader) {
+        /** The version of all scalar forms. */
+        static final int VERSION = 1;
+
+        /**
+         * Whether objects of this class are written in this form. The classes of regions and offsets are both zones.
+         */
+        boolean accepts(Class<?> actual) {
+            return actual == type || (type == ZoneId.class && ZoneId.class.isAssignableFrom(actual));
+        }
+
+        /** @throws RuntimeException if the bytes are not one value of this type */
+        T readAll(ByteReader in) {
+            T value = reader.apply(in);
+            if (in.remaining() != 0) {
+                throw new MalformedBytesException(in.remaining() + " bytes are left over");
+            }
+            return value;
+        }
+    }
+
+    /** The value codec of one scalar type. Immutable. */
+    static final class ScalarValueCodec<V> implements ValueCodec<V> {
+        private static final int CAPACITY_BYTES = 32;
+
+        private final ScalarForm<V> form;
+
+        ScalarValueCodec(ScalarForm<V> form) {
+            this.form = form;
+        }
+
+        @Override
+        public String name() {
+            return form.name() + "." + ScalarForm.VERSION;
+        }
+
+        @Override
+        public byte[] encode(V value) {
+            if (!form.accepts(value.getClass())) {
+                // A subclass may carry state that the form does not know.
+                throw new CodecException("the value is a " + value.getClass().getName() + ", not a "
+                        + form.type().getName());
+            }
+            ByteWriter out = new ByteWriter(CAPACITY_BYTES);
+            out.putByte(form.code()).putByte(ScalarForm.VERSION);
+            try {
+                form.writer().accept(out, form.type().cast(value));
+            } catch (RuntimeException e) {
+                throw new CodecException(
+                        "cannot encode a value of type " + form.type().getName() + ": " + e.getMessage(), e);
+            }
+            return out.toBytes();
+        }
+
+        @Override
+        public V decode(byte[] bytes, int offset, int length) {
+            try {
+                ByteReader in = new ByteReader(bytes, offset, length);
+                ValueHead.check(in, form.code(), ScalarForm.VERSION, name());
+                return form.readAll(in);
+            } catch (CodecException e) {
+                throw e;
+            } catch (RuntimeException e) {
+                throw new CodecException(
+                        "cannot decode a value of type " + form.type().getName() + ": " + e.getMessage(), e);
+            }
+        }
     }
 }

@@ -6,6 +6,9 @@ import com.esotericsoftware.kryo.kryo5.Serializer;
 import com.esotericsoftware.kryo.kryo5.io.Input;
 import com.esotericsoftware.kryo.kryo5.io.Output;
 import com.esotericsoftware.kryo.kryo5.util.DefaultClassResolver;
+import io.kvmesh.codec.Containers.ArraySerializer;
+import io.kvmesh.codec.Containers.EnumSetSerializer;
+import io.kvmesh.codec.ScalarForms.ScalarForm;
 import java.time.ZoneId;
 import java.util.Collection;
 import java.util.EnumSet;
@@ -168,5 +171,57 @@ final class TypeResolver extends DefaultClassResolver {
         return collection
                 ? "copy it into an ArrayList, HashSet, HashMap or another of the usual collections"
                 : TypeNames.advice(List.of(type));
+    }
+
+    /** A scalar inside an object graph: its size, then its form. Not safe for several threads. */
+    private static final class ScalarSerializer<T> extends Serializer<T> {
+        private final ScalarForm<T> form;
+        private final ByteWriter scratch;
+
+        /** The scratch writer may be shared with all scalars of one engine, for scalars hold no others. */
+        ScalarSerializer(ScalarForm<T> form, ByteWriter scratch) {
+            this.form = form;
+            this.scratch = scratch;
+        }
+
+        @Override
+        public void write(Kryo kryo, Output out, T value) {
+            scratch.reset();
+            form.writer().accept(scratch, value);
+            out.writeVarInt(scratch.length(), true);
+            out.writeBytes(scratch.array(), 0, scratch.length());
+        }
+
+        @Override
+        public T read(Kryo kryo, Input in, Class<? extends T> type) {
+            int length = Sizes.read(in);
+            T value = form.readAll(new ByteReader(in.getBuffer(), in.position(), length));
+            in.setPosition(in.position() + length);
+            return value;
+        }
+    }
+
+    /** Enum constants by name, so that others may be added, removed and reordered. Immutable. */
+    private static final class EnumSerializer extends Serializer<Object> {
+        private final ObjectType type;
+
+        EnumSerializer(ObjectType type) {
+            this.type = type;
+        }
+
+        @Override
+        public void write(Kryo kryo, Output out, Object value) {
+            Sizes.writeText(out, ((Enum<?>) value).name());
+        }
+
+        @Override
+        public Object read(Kryo kryo, Input in, Class<?> ignored) {
+            String name = Sizes.readText(in);
+            Object constant = type.constant(name);
+            if (constant == null) {
+                throw new CodecFault("enum " + type.type().getName() + " has no constant " + name + " any more");
+            }
+            return constant;
+        }
     }
 }

@@ -1,6 +1,7 @@
 package io.kvmesh.codec;
 
 import io.kvmesh.api.CodecException;
+import io.kvmesh.codec.ScalarForms.ScalarForm;
 
 /** The two bytes in front of every value: codec and version. Stateless. */
 final class ValueHead {

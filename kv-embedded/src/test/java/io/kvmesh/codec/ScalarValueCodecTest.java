@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.kvmesh.api.CodecException;
+import io.kvmesh.codec.ScalarForms.ScalarForm;
 import java.math.BigDecimal;
 import java.math.BigInteger;
 import java.net.URI;
