@@ -237,4 +237,12 @@ public final class Coordinator implements Settler {
     public void close() {
         context.openOperations().close();
     }
+
+    /** Who counts for the level of a write. */
+    public enum Quorum {
+        /** The replicas of the key. */
+        STRICT,
+        /** Also a member that durably keeps the write for a replica which cannot be reached, each for one replica. */
+        SLOPPY
+    }
 }

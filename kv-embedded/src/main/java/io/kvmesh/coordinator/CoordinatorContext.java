@@ -1,5 +1,8 @@
 package io.kvmesh.coordinator;
 
+import io.kvmesh.coordinator.Ballot.StampsAbove;
+import io.kvmesh.coordinator.Operation.OpenOperations;
+import io.kvmesh.coordinator.ReadOperation.BackgroundRepair;
 import io.kvmesh.hint.HintedHandoff;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.Cell;

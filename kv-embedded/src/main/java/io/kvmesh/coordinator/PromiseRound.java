@@ -3,6 +3,7 @@ package io.kvmesh.coordinator;
 import io.kvmesh.api.KvException;
 import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.coordinator.ReplicaPlan.ReplicaGroup;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;

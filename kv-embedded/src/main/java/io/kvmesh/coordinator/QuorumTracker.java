@@ -1,5 +1,6 @@
 package io.kvmesh.coordinator;
 
+import io.kvmesh.coordinator.ReplicaPlan.ReplicaGroup;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.runtime.Invariants;
 import java.util.ArrayList;

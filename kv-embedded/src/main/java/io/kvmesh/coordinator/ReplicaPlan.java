@@ -10,6 +10,7 @@ import io.kvmesh.ring.Ring;
 import io.kvmesh.ring.RingMember;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.TreeMap;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
@@ -81,12 +82,12 @@ final class ReplicaPlan {
             StandIns standIns) {
         String here = view.dataCenter();
         List<NodeId> replicas = ring.replicasOf(partition);
-        List<ReplicaGroup> groups = LevelGroups.of(level, ring, partition, dataCenterToRead(view));
+        List<ReplicaGroup> groups = groupsOf(level, ring, partition, dataCenterToRead(view));
         if (other == null || other.replicasOf(partition).equals(replicas)) {
             return new ReplicaPlan(view, level, replicas, groups, standIns);
         }
         List<ReplicaGroup> both = new ArrayList<>(groups);
-        for (ReplicaGroup group : LevelGroups.of(level, other, partition, here)) {
+        for (ReplicaGroup group : groupsOf(level, other, partition, here)) {
             // A data centre that has copies in one of the rings only is waited for there.
             if (!group.replicas().isEmpty()) {
                 both.add(group);
@@ -101,7 +102,7 @@ final class ReplicaPlan {
             ReplicaPlan plan = ofWrite(view, partition, level);
             return new ReplicaPlan(view, level, unionOf(plan.groups), plan.groups, StandIns.NONE);
         }
-        List<ReplicaGroup> groups = LevelGroups.of(level, view.counting(), partition, dataCenterToRead(view));
+        List<ReplicaGroup> groups = groupsOf(level, view.counting(), partition, dataCenterToRead(view));
         return new ReplicaPlan(view, level, unionOf(groups), groups, StandIns.NONE);
     }
 
@@ -334,5 +335,103 @@ final class ReplicaPlan {
             }
         }
         return union;
+    }
+
+    /**
+     * Which replicas count for a consistency level.
+     *
+     * <p>Data centres are told apart where the replication names them. Where copies lie anywhere, a partition may have
+     * any number of them in a data centre, and a quorum among those would promise nothing; so there all replicas count.
+     * They also count, all together, for the first member of a data centre until keys can be read there.
+     *
+     * <p>Each group must be satisfied, and there is one at least.
+     *
+     * @param here the data centre of this member, null if that is not known or nobody there can be asked yet
+     */
+    static List<ReplicaGroup> groupsOf(ConsistencyLevel level, Ring ring, int partition, @Nullable String here) {
+        List<NodeId> replicas = ring.replicasOf(partition);
+        if (ring.replication().isPerDataCenter()) {
+            if (level.isLocal() && here != null) {
+                ReplicaGroup local = group(level, ring, replicas, here);
+                // Where all replicas of a data centre are away, those elsewhere stand for them.
+                return List.of(local.replicas().isEmpty() && ring.isNarrowed() ? group(level, replicas, "") : local);
+            }
+            if (level == ConsistencyLevel.EACH_QUORUM && !replicas.isEmpty()) {
+                return eachDataCenter(level, ring, replicas);
+            }
+        }
+        return List.of(group(level, replicas, ""));
+    }
+
+    private static List<ReplicaGroup> eachDataCenter(ConsistencyLevel level, Ring ring, List<NodeId> replicas) {
+        List<ReplicaGroup> groups = new ArrayList<>();
+        for (String dataCenter : ring.replication().byDataCenter().keySet()) {
+            ReplicaGroup group = group(level, ring, replicas, dataCenter);
+            // One that has no member yet has nobody to wait for.
+            if (!group.replicas().isEmpty()) {
+                groups.add(group);
+            }
+        }
+        return groups;
+    }
+
+    private static ReplicaGroup group(ConsistencyLevel level, Ring ring, List<NodeId> replicas, String dataCenter) {
+        List<NodeId> inside = new ArrayList<>(replicas.size());
+        for (NodeId replica : replicas) {
+            RingMember member = Objects.requireNonNull(ring.member(replica));
+            if (member.dataCenter().equals(dataCenter)) {
+                inside.add(replica);
+            }
+        }
+        return group(level, inside, " in data centre " + dataCenter);
+    }
+
+    /** A level asks for one replica at least, also where there is none. */
+    private static ReplicaGroup group(ConsistencyLevel level, List<NodeId> replicas, String where) {
+        return new ReplicaGroup(replicas, Math.max(1, level.required(replicas.size())), where);
+    }
+
+    /**
+     * Replicas of which so many must answer. Immutable; an operation has one group or several, and needs all of them.
+     *
+     * @param replicas in the order of the ring, without duplicates
+     * @param required at least 1; may exceed the replicas, and then the group cannot be satisfied
+     * @param where what an error says of the group's place, empty if it is anywhere
+     */
+    record ReplicaGroup(List<NodeId> replicas, int required, String where) {
+
+        ReplicaGroup(List<NodeId> replicas, int required) {
+            this(replicas, required, "");
+        }
+
+        /** The same number, of those that are worth asking. */
+        ReplicaGroup onlyAlive(ClusterView view) {
+            for (NodeId replica : replicas) {
+                if (!view.isAlive(replica)) {
+                    return new ReplicaGroup(alive(view, replicas), required, where);
+                }
+            }
+            return this;
+        }
+
+        /** Those that are worth asking, in the same order. */
+        static List<NodeId> alive(ClusterView view, List<NodeId> replicas) {
+            List<NodeId> alive = new ArrayList<>(replicas.size());
+            for (NodeId replica : replicas) {
+                if (view.isAlive(replica)) {
+                    alive.add(replica);
+                }
+            }
+            return alive;
+        }
+
+        boolean isPossible() {
+            return replicas.size() >= required;
+        }
+
+        /** Whether the answer of this one replica is all that it takes. */
+        boolean isSatisfiedBy(NodeId replica) {
+            return required == 1 && replicas.contains(replica);
+        }
     }
 }

@@ -5,6 +5,7 @@ import io.kvmesh.api.KvException;
 import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.api.StoreReadOnlyException;
 import io.kvmesh.api.WriteTimeoutException;
+import io.kvmesh.coordinator.Coordinator.Quorum;
 import io.kvmesh.hint.HintedHandoff;
 import io.kvmesh.hint.StandIns;
 import io.kvmesh.membership.ClusterView;
@@ -319,10 +320,14 @@ public final class WriteOperation extends Operation<Void> implements WriteRound.
     }
 
     /**
-     * One above all stamps of this life of the member is of an earlier life, before its clock was set back; one that is
-     * not above those given before this write began is of an older write, whose stamp its clock has taken back. What
-     * was computed without this write must not hide it, whenever that began; in a store that is alone nobody can tell.
-     * At a majority it is no excuse: the later write may fail, and this one be older than what was decided before.
+     * Whether a newer version may hide this write without harm.
+     *
+     * <ul>
+     *   <li>A stamp above all of this run stems from an earlier run, before the clock was set back.
+     *   <li>A stamp that is not above those given before this write belongs to an older write.
+     *   <li>A value that was computed without this write must not hide it. A store that is alone cannot tell.
+     *   <li>At a majority no version may: the later write may fail, and this one be older than what was decided before.
+     * </ul>
      */
     @Override
     public boolean beganLaterHere(Version newer) {

@@ -81,7 +81,10 @@ final class WriteRound implements FailureLog.Asker, Replica.VoteCallback, Missed
 
     private final QuorumTracker tracker;
     private final Owner owner;
-    private final WriteDelivery delivery;
+
+    /** Null unless another data centre has several replicas. */
+    private volatile @Nullable CarriedWrite carried;
+
     private final FailureLog failures = new FailureLog();
     /** The greatest version that spoke against the cell. */
     private Version against = Vote.NOTHING;
@@ -91,7 +94,7 @@ final class WriteRound implements FailureLog.Asker, Replica.VoteCallback, Missed
     /** What each replica made of the cell: the strongest that is known. */
     private final Map<NodeId, Stand> stands = new TreeMap<>();
 
-    /** Who has promised something higher, and gets the cell when it is decided. */
+    /** Replicas that have promised something higher. They get the cell when it is decided. */
     private final List<NodeId> forbiddenBy = new ArrayList<>(0);
 
     private final boolean overtakable;
@@ -173,7 +176,7 @@ final class WriteRound implements FailureLog.Asker, Replica.VoteCallback, Missed
         this.deadlineNanos = owner.deadlineNanos();
         this.ringWait = new RingWait(plan.epoch());
         this.call = context.newCall(map, deadlineNanos, this);
-        this.delivery = new WriteDelivery(context, this, call, plan);
+
         this.missed = new MissedWrite(
                 context.handoff(),
                 plan.standIns(),
@@ -202,7 +205,7 @@ final class WriteRound implements FailureLog.Asker, Replica.VoteCallback, Missed
             call.begin();
         }
         if (remote) {
-            delivery.start();
+            send();
         }
         if (standInsNeeded) {
             missed.makeDue();
@@ -210,6 +213,24 @@ final class WriteRound implements FailureLog.Asker, Replica.VoteCallback, Missed
         // Others may have refused it by now, also with the result that this copy is given up.
         if (local && (!waits || (isWrittenAtOnce() && claimLocal()))) {
             writeLocally(vote);
+        }
+    }
+
+    private void send() {
+        ByteWriter write = newWrite();
+        List<NodeId> direct = plan.targets();
+        List<List<NodeId>> far = plan.farTargets();
+        if (!far.isEmpty()) {
+            CarriedWrite crossing = new CarriedWrite(context, this, call);
+            carried = crossing;
+            crossing.crossAll(far, write);
+            direct = new ArrayList<>(direct);
+            far.forEach(direct::removeAll);
+        }
+        for (NodeId target : direct) {
+            if (!target.equals(context.self())) {
+                call.ask(target, write);
+            }
         }
     }
 
@@ -222,7 +243,7 @@ final class WriteRound implements FailureLog.Asker, Replica.VoteCallback, Missed
         return (wouldSyncTwice || plan.isSatisfiedBy(context.self())) && isStampTrusted();
     }
 
-    /** A clock that is right again may still count on from a stamp of when it was not, which nobody has refused yet. */
+    /** After its wall clock is set right, a member gives stamps from the wrong time until a replica refuses one. */
     private boolean isStampTrusted() {
         return vote.kind() != Vote.Kind.PLAIN
                 || (context.stamps().isTrusted(clockOffsetMicros)
@@ -364,7 +385,10 @@ final class WriteRound implements FailureLog.Asker, Replica.VoteCallback, Missed
 
     @Override
     public void onFailure(NodeId from, Failure failure) {
-        delivery.onUnanswered(from);
+        CarriedWrite far = carried;
+        if (far != null) {
+            far.onUnanswered(from);
+        }
         FailureLog.Asker.super.onFailure(from, failure);
     }
 
@@ -561,7 +585,10 @@ final class WriteRound implements FailureLog.Asker, Replica.VoteCallback, Missed
 
     @Override
     public void onTick(long nowNanos) {
-        delivery.onTick(nowNanos);
+        CarriedWrite far = carried;
+        if (far != null) {
+            far.onTick(nowNanos);
+        }
         if (nowNanos >= deadlineNanos) {
             if (isStampDoubted()) {
                 context.stamps().refused();

@@ -1,7 +1,7 @@
 package io.kvmesh.map;
 
 import io.kvmesh.api.ConsistencyLevel;
-import io.kvmesh.coordinator.Quorum;
+import io.kvmesh.coordinator.Coordinator.Quorum;
 import io.kvmesh.model.Cell;
 import java.time.Duration;
 import java.util.Objects;

@@ -10,7 +10,7 @@ import io.kvmesh.codec.Codecs;
 import io.kvmesh.codec.KeyCodec;
 import io.kvmesh.codec.ValueCodec;
 import io.kvmesh.coordinator.Coordinator;
-import io.kvmesh.coordinator.Quorum;
+import io.kvmesh.coordinator.Coordinator.Quorum;
 import io.kvmesh.map.DistributedKvMap;
 import io.kvmesh.map.Levels;
 import io.kvmesh.map.MapAgreements;

@@ -12,6 +12,7 @@ import io.kvmesh.api.StoreReadOnlyException;
 import io.kvmesh.api.UnavailableException;
 import io.kvmesh.api.WriteTimeoutException;
 import io.kvmesh.codec.ByteReader;
+import io.kvmesh.coordinator.Coordinator.Quorum;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.HybridClock;

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.MemberState;
 import io.kvmesh.coordinator.QuorumTracker.Verdict;
+import io.kvmesh.coordinator.ReplicaPlan.ReplicaGroup;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
@@ -202,7 +203,7 @@ class LevelGroupsTest {
     @Test
     void aMemberWithoutAPlaceInTheRingCountsAllReplicas() {
         Ring ring = ring(true, 2, 3);
-        assertThat(LevelGroups.of(ConsistencyLevel.LOCAL_QUORUM, ring, 0, null))
+        assertThat(ReplicaPlan.groupsOf(ConsistencyLevel.LOCAL_QUORUM, ring, 0, null))
                 .containsExactly(new ReplicaGroup(ring.replicasOf(0), 3));
     }
 

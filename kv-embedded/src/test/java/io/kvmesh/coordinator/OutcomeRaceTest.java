@@ -9,6 +9,7 @@ import io.kvmesh.api.KvException.Outcome;
 import io.kvmesh.api.MemberState;
 import io.kvmesh.api.ReadTimeoutException;
 import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.coordinator.Coordinator.Quorum;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.HybridClock;

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.kvmesh.coordinator.QuorumTracker.Verdict;
+import io.kvmesh.coordinator.ReplicaPlan.ReplicaGroup;
 import io.kvmesh.model.NodeId;
 import java.util.List;
 import org.junit.jupiter.api.Test;

@@ -3,6 +3,7 @@ package io.kvmesh.coordinator;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.kvmesh.coordinator.ReplicaPlan.ReplicaGroup;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.Version;

@@ -6,6 +6,7 @@ import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.Durability;
 import io.kvmesh.api.MemberState;
 import io.kvmesh.codec.ByteReader;
+import io.kvmesh.coordinator.Coordinator.Quorum;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.HybridClock;

@@ -12,6 +12,7 @@ import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.api.UnavailableException;
 import io.kvmesh.api.WriteTimeoutException;
 import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.coordinator.Coordinator.Quorum;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.HybridClock;

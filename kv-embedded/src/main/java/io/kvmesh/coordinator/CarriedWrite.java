@@ -9,23 +9,22 @@ import java.util.List;
 import java.util.function.Predicate;
 
 /**
- * Brings the write of one round to all other members that are to have it. Guarded by its own monitor, which is not held
- * while something is sent.
+ * Brings a write to other data centres, once to each. Guarded by its own monitor, which is not held while something is
+ * sent.
  *
  * <ol>
- *   <li>A replica in this data centre gets the write directly, as does one that is alone in another.
- *   <li>Several in another data centre get it once: one of them carries it to the others, another one each time. These
- *       answer through it, whether or not they can be reached from here. Their budgets are held as if it had been sent
- *       to them.
- * <li>Those that do not answer for a while, or whose carrier failed, get it directly. Whom only the carrier reaches may
- * still answer through it. A carrier that is silent gets it from one of them, too, since only the way to it may be cut.
+ *   <li>One replica there carries the write to the others, another one each time. The others answer through the
+ *       carrier, whether or not they can be reached from here. Their budgets are held as for a direct write.
+ *   <li>Replicas that do not answer for a while, or whose carrier failed, get the write directly. A replica that only
+ *       the carrier reaches may still answer through it.
+ *   <li>A silent carrier gets the write from one of the others, too, since only the way to it may be cut.
  * </ol>
  */
-final class WriteDelivery {
+final class CarriedWrite {
     private final CoordinatorContext context;
     private final WriteRound round;
     private final PeerCall call;
-    private final ReplicaPlan plan;
+
     /** How long those are waited for to which the write is carried. */
     private final long patienceNanos;
 
@@ -35,26 +34,12 @@ final class WriteDelivery {
     /** Who carries the write to whom. */
     private record Crossing(NodeId carrier, List<NodeId> receivers) {}
 
-    WriteDelivery(CoordinatorContext context, WriteRound round, PeerCall call, ReplicaPlan plan) {
+    CarriedWrite(CoordinatorContext context, WriteRound round, PeerCall call) {
         this.context = context;
         this.round = round;
         this.call = call;
-        this.plan = plan;
-        this.patienceNanos = context.operationTimeoutNanos() / 4;
-    }
 
-    /** Sends it. The call has begun before. */
-    void start() {
-        ByteWriter write = round.newWrite();
-        List<List<NodeId>> far = plan.farTargets();
-        if (!far.isEmpty()) {
-            crossAll(far, write);
-        }
-        for (NodeId target : plan.targets()) {
-            if (!target.equals(context.self()) && !isAmong(far, target)) {
-                call.ask(target, write);
-            }
-        }
+        this.patienceNanos = context.operationTimeoutNanos() / 4;
     }
 
     /** A carrier that failed may have passed nothing on. */
@@ -66,7 +51,8 @@ final class WriteDelivery {
         takeOverdue(nowNanos).forEach(this::goAround);
     }
 
-    private void crossAll(List<List<NodeId>> far, ByteWriter write) {
+    /** @param far the replicas of each data centre that has several */
+    void crossAll(List<List<NodeId>> far, ByteWriter write) {
         long nowNanos = context.clock().monotonicNanos();
         int turn = context.slowReplicas().nextTurn();
         synchronized (this) {
@@ -162,14 +148,5 @@ final class WriteDelivery {
             round.onSentAgain();
         }
         return open;
-    }
-
-    private static boolean isAmong(List<List<NodeId>> far, NodeId target) {
-        for (List<NodeId> there : far) {
-            if (there.contains(target)) {
-                return true;
-            }
-        }
-        return false;
     }
 }
