@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.kvmesh.api.AsyncKvMap;
 import io.kvmesh.runtime.Lane;
-import io.kvmesh.runtime.LaneLimits;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -19,7 +18,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** What becomes of the futures of a store that is closed, with real threads. */
 @Timeout(60)
 class ClosedStoreTest {
-    private static final int LANE_TASKS_MAX = LaneLimits.tasksMax(Lane.CALLBACK);
+    private static final int LANE_TASKS_MAX = Lane.CALLBACK.tasksMax();
 
     @TempDir
     private Path directory;

@@ -12,7 +12,7 @@ import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.replica.PeerCall;
 import io.kvmesh.replica.Refusal;
-import io.kvmesh.transport.ReplyHandler.Failure;
+import io.kvmesh.transport.Messenger.ReplyHandler.Failure;
 import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;

@@ -23,7 +23,7 @@ import io.kvmesh.replica.ReplicaService;
 import io.kvmesh.replica.ReplyStatus;
 import io.kvmesh.replica.RingFence;
 import io.kvmesh.replica.Vote;
-import io.kvmesh.transport.ReplyHandler.Failure;
+import io.kvmesh.transport.Messenger.ReplyHandler.Failure;
 import io.kvmesh.transport.Verb;
 import java.util.ArrayList;
 import java.util.List;

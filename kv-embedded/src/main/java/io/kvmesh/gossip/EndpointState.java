@@ -5,11 +5,15 @@ import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.gossip.GossipMessage.Field;
 import io.kvmesh.gossip.GossipMessage.StateDelta;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.RingEpoch;
 import io.kvmesh.transport.PeerAddress;
 import io.kvmesh.transport.PeerId;
 import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
+import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
@@ -241,5 +245,118 @@ public final class EndpointState {
         return field == null
                 ? EndpointStatus.UNKNOWN
                 : EndpointStatus.ofCode(new ByteReader(field.bytes()).readUnsignedByte());
+    }
+
+    /**
+     * What a member wants of the ring. Whether it has it is in the state of the ring. The codes are part of the wire
+     * format and are never given to another status.
+     */
+    public enum EndpointStatus {
+        /** A seat. */
+        JOINING(1),
+        /** To stay. */
+        NORMAL(2),
+        /** To leave, once others have its partitions. */
+        LEAVING(3),
+        /** Nothing: it has left. */
+        LEFT(4),
+        /** A status of a later version. Such a member is known and watched. */
+        UNKNOWN(0);
+
+        private final int code;
+
+        EndpointStatus(int code) {
+            this.code = code;
+        }
+
+        int code() {
+            return code;
+        }
+
+        static EndpointStatus ofCode(int code) {
+            for (EndpointStatus status : values()) {
+                if (status.code == code) {
+                    return status;
+                }
+            }
+            return UNKNOWN;
+        }
+    }
+
+    /**
+     * What a member tells by gossip about the ring that it knows. Immutable.
+     *
+     * @param epoch the latest state of the ring that it has stored; number 0 if it only knows which ring it wants to
+     *     join
+     * @param foundedMicros when that ring was founded
+     * @param streamedNumber the number of the last change of that ring for which it has fetched all that it gains; 0 if
+     *     there was none
+     */
+    public record RingNote(RingEpoch epoch, long foundedMicros, long streamedNumber) {
+        public static final RingNote NONE = new RingNote(RingEpoch.NONE, 0, 0);
+
+        /** The last change of that ring for which the member has fetched all that it gains. */
+        public RingEpoch streamed() {
+            return new RingEpoch(epoch.lineage(), streamedNumber);
+        }
+
+        public boolean isNone() {
+            return epoch.lineage() == 0;
+        }
+
+        public byte[] encode() {
+            return new ByteWriter(4 * Long.BYTES)
+                    .putLong(epoch.lineage())
+                    .putLong(epoch.number())
+                    .putLong(foundedMicros)
+                    .putLong(streamedNumber)
+                    .toBytes();
+        }
+
+        /** @throws io.kvmesh.codec.MalformedBytesException if that is no note */
+        public static RingNote decode(byte[] bytes) {
+            ByteReader reader = new ByteReader(bytes);
+            return new RingNote(
+                    new RingEpoch(reader.readLong(), reader.readLong()), reader.readLong(), reader.readLong());
+        }
+    }
+
+    /**
+     * What a member tells by gossip about its part in who counts. Immutable.
+     *
+     * @param ready whether it is open, and has all that it ever acknowledged
+     * @param stopping whether it is being closed
+     * @param apart whether it may have acknowledged writes that no quorum of the agreed ring has
+     * @param epoch the state of the ring that {@code owed} is about
+     * @param owed the members that it has still to brief under that state
+     */
+    public record AttendanceNote(boolean ready, boolean stopping, boolean apart, RingEpoch epoch, List<NodeId> owed) {
+        public static final AttendanceNote NONE = new AttendanceNote(false, false, false, RingEpoch.NONE, List.of());
+
+        private static final int READY = 1;
+        private static final int STOPPING = 2;
+        private static final int APART = 4;
+
+        public byte[] encode() {
+            ByteWriter writer =
+                    new ByteWriter(32).putByte((ready ? READY : 0) | (stopping ? STOPPING : 0) | (apart ? APART : 0));
+            writer.putLong(epoch.lineage()).putLong(epoch.number());
+            writer.putInt(owed.size());
+            owed.forEach(node -> writer.putLong(node.value()));
+            return writer.toBytes();
+        }
+
+        /** @throws io.kvmesh.codec.MalformedBytesException if that is no note */
+        static AttendanceNote decode(byte[] bytes) {
+            ByteReader reader = new ByteReader(bytes);
+            int flags = reader.readUnsignedByte();
+            RingEpoch epoch = new RingEpoch(reader.readLong(), reader.readLong());
+            List<NodeId> owed = new ArrayList<>();
+            for (int left = reader.readCount(Long.BYTES); left > 0; left--) {
+                owed.add(new NodeId(reader.readLong()));
+            }
+            return new AttendanceNote(
+                    (flags & READY) != 0, (flags & STOPPING) != 0, (flags & APART) != 0, epoch, List.copyOf(owed));
+        }
     }
 }

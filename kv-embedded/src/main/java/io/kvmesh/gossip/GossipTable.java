@@ -1,5 +1,6 @@
 package io.kvmesh.gossip;
 
+import io.kvmesh.gossip.EndpointState.EndpointStatus;
 import io.kvmesh.gossip.GossipMessage.Delta;
 import io.kvmesh.gossip.GossipMessage.Digest;
 import io.kvmesh.gossip.GossipMessage.DigestEntry;

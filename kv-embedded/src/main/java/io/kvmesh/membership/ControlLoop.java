@@ -1,6 +1,6 @@
 package io.kvmesh.membership;
 
-import io.kvmesh.gossip.EndpointStatus;
+import io.kvmesh.gossip.EndpointState.EndpointStatus;
 import io.kvmesh.gossip.Gossip;
 import io.kvmesh.gossip.GossipMessage;
 import io.kvmesh.gossip.GossipMessage.Delta;

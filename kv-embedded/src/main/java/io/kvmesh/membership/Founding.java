@@ -2,9 +2,9 @@ package io.kvmesh.membership;
 
 import io.kvmesh.api.MemberState;
 import io.kvmesh.gossip.EndpointState;
-import io.kvmesh.gossip.EndpointStatus;
+import io.kvmesh.gossip.EndpointState.EndpointStatus;
+import io.kvmesh.gossip.EndpointState.RingNote;
 import io.kvmesh.gossip.Place;
-import io.kvmesh.gossip.RingNote;
 import io.kvmesh.gossip.Roster;
 import io.kvmesh.gossip.Seeds;
 import io.kvmesh.model.NodeId;

@@ -2,8 +2,8 @@ package io.kvmesh.membership;
 
 import io.kvmesh.api.MemberState;
 import io.kvmesh.gossip.EndpointState;
-import io.kvmesh.gossip.EndpointStatus;
-import io.kvmesh.gossip.RingNote;
+import io.kvmesh.gossip.EndpointState.EndpointStatus;
+import io.kvmesh.gossip.EndpointState.RingNote;
 import io.kvmesh.gossip.Roster;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;

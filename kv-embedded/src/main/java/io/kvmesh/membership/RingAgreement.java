@@ -2,7 +2,7 @@ package io.kvmesh.membership;
 
 import io.kvmesh.api.MemberState;
 import io.kvmesh.gossip.EndpointState;
-import io.kvmesh.gossip.RingNote;
+import io.kvmesh.gossip.EndpointState.RingNote;
 import io.kvmesh.gossip.Roster;
 import io.kvmesh.gossip.Seeds;
 import io.kvmesh.metadata.NodeStoreException;

@@ -2,7 +2,7 @@ package io.kvmesh.membership;
 
 import io.kvmesh.api.MemberState;
 import io.kvmesh.gossip.EndpointState;
-import io.kvmesh.gossip.EndpointStatus;
+import io.kvmesh.gossip.EndpointState.EndpointStatus;
 import io.kvmesh.gossip.Place;
 import io.kvmesh.gossip.Roster;
 import io.kvmesh.gossip.Seeds;

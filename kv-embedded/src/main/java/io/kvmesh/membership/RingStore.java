@@ -1,8 +1,8 @@
 package io.kvmesh.membership;
 
 import io.kvmesh.gossip.EndpointState;
-import io.kvmesh.gossip.EndpointStatus;
-import io.kvmesh.gossip.RingNote;
+import io.kvmesh.gossip.EndpointState.EndpointStatus;
+import io.kvmesh.gossip.EndpointState.RingNote;
 import io.kvmesh.gossip.Roster;
 import io.kvmesh.membership.ClusterView.RingViews;
 import io.kvmesh.membership.MemberRecords.SavedRing;

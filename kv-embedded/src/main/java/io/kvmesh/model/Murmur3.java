@@ -78,4 +78,7 @@ public final class Murmur3 {
         value ^= value >>> 33;
         return value;
     }
+
+    /** A 128-bit hash value. Immutable. */
+    public record Hash128(long high, long low) {}
 }

@@ -9,7 +9,7 @@ import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.transport.Messenger;
-import io.kvmesh.transport.ReplyHandler;
+import io.kvmesh.transport.Messenger.ReplyHandler;
 import io.kvmesh.transport.Verb;
 import java.time.Duration;
 import java.util.ArrayList;

@@ -1,8 +1,8 @@
 package io.kvmesh.repair;
 
 import io.kvmesh.codec.ByteWriter;
-import io.kvmesh.model.Hash128;
 import io.kvmesh.model.Murmur3;
+import io.kvmesh.model.Murmur3.Hash128;
 import io.kvmesh.storage.record.RecordView;
 
 /**

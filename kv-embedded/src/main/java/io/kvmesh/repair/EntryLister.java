@@ -1,8 +1,8 @@
 package io.kvmesh.repair;
 
 import io.kvmesh.model.Cell;
-import io.kvmesh.model.Hash128;
 import io.kvmesh.model.Key;
+import io.kvmesh.model.Murmur3.Hash128;
 import io.kvmesh.model.Version;
 import io.kvmesh.repair.MerkleMessages.Entry;
 import io.kvmesh.repair.MerkleMessages.EntryPage;

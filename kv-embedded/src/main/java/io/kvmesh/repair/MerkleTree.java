@@ -1,6 +1,6 @@
 package io.kvmesh.repair;
 
-import io.kvmesh.model.Hash128;
+import io.kvmesh.model.Murmur3.Hash128;
 import io.kvmesh.runtime.Invariants;
 import java.util.ArrayList;
 import java.util.Arrays;

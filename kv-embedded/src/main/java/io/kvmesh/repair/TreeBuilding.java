@@ -1,7 +1,7 @@
 package io.kvmesh.repair;
 
-import io.kvmesh.model.Hash128;
 import io.kvmesh.model.Key;
+import io.kvmesh.model.Murmur3.Hash128;
 import io.kvmesh.repair.PartitionWalk.Stop;
 import io.kvmesh.storage.StorageEngine;
 import org.jspecify.annotations.Nullable;

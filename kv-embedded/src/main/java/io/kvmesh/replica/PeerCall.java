@@ -6,7 +6,7 @@ import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.transport.Messenger;
-import io.kvmesh.transport.ReplyHandler;
+import io.kvmesh.transport.Messenger.ReplyHandler;
 import io.kvmesh.transport.Verb;
 import java.util.ArrayList;
 import java.util.Collection;

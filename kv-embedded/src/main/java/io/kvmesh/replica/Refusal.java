@@ -1,7 +1,7 @@
 package io.kvmesh.replica;
 
 import io.kvmesh.codec.MalformedBytesException;
-import io.kvmesh.transport.ReplyHandler.Failure;
+import io.kvmesh.transport.Messenger.ReplyHandler.Failure;
 import org.jspecify.annotations.Nullable;
 
 /** Why a replica did not do what it was asked. The codes are part of the wire format. */

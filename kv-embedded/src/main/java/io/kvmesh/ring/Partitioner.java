@@ -1,8 +1,8 @@
 package io.kvmesh.ring;
 
-import io.kvmesh.model.Hash128;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.Murmur3;
+import io.kvmesh.model.Murmur3.Hash128;
 import io.kvmesh.runtime.Invariants;
 
 /**

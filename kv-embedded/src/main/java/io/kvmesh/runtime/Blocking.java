@@ -49,4 +49,7 @@ public interface Blocking {
 
     /** Whether the calling thread may wait: it is one of the application, and no callback. */
     boolean mayWait();
+
+    /** Marks the threads of the library. What others wait for is done there, so nothing may wait for others. */
+    interface StoreThread {}
 }

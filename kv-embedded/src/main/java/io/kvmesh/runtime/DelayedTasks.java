@@ -4,6 +4,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.TreeSet;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.LockSupport;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -143,7 +144,7 @@ final class DelayedTasks {
 
     private void startThread() {
         if (thread == null) {
-            Thread started = DaemonThreads.create(threadName, this::runTimer);
+            Thread started = LaneWorkers.newThread(threadName, this::runTimer);
             // Noted only when it runs: if there is no memory for it, the next task starts another one.
             started.start();
             thread = started;
@@ -230,6 +231,78 @@ final class DelayedTasks {
             task.dueAt(Math.min(task.dueNanos(), nowNanos() + RETRY_NANOS), sequence++);
         } else if (!task.isTaken()) {
             waiting.add(task.dueAt(nowNanos() + RETRY_NANOS, sequence++));
+        }
+    }
+
+    /**
+     * A task that waits for its time, then in its lane, and may be cancelled in both places. Safe for any thread; its
+     * time is guarded by the monitor of {@link DelayedTasks}.
+     */
+    private static final class DelayedTask implements Runnable, Scheduler.Cancellable, Comparable<DelayedTask> {
+        private final DelayedTasks owner;
+        private final Lane lane;
+        private final boolean restarts;
+        /** Empty once the task was started or cancelled, so that a cancelled task holds nothing. */
+        private final AtomicReference<@Nullable Runnable> task;
+
+        private long sequence;
+        private long dueNanos = DelayedTasks.NEVER;
+
+        /** @param restarts whether it may be started more than once */
+        DelayedTask(DelayedTasks owner, Lane lane, boolean restarts, Runnable task) {
+            this.owner = owner;
+            this.lane = lane;
+            this.restarts = restarts;
+            this.task = new AtomicReference<>(task);
+        }
+
+        Lane lane() {
+            return lane;
+        }
+
+        boolean restarts() {
+            return restarts;
+        }
+
+        long dueNanos() {
+            return dueNanos;
+        }
+
+        /** Only for a task that is in no sorted set. */
+        DelayedTask dueAt(long nanos, long number) {
+            dueNanos = nanos;
+            sequence = number;
+            return this;
+        }
+
+        boolean isTaken() {
+            return task.get() == null;
+        }
+
+        @Nullable
+        Runnable take() {
+            return restarts ? task.get() : task.getAndSet(null);
+        }
+
+        @Override
+        public void run() {
+            Runnable body = take();
+            if (body != null) {
+                body.run();
+            }
+        }
+
+        @Override
+        public void cancel() {
+            if (task.getAndSet(null) != null) {
+                owner.remove(this);
+            }
+        }
+
+        @Override
+        public int compareTo(DelayedTask other) {
+            int byTime = Long.compare(dueNanos, other.dueNanos);
+            return byTime != 0 ? byTime : Long.compare(sequence, other.sequence);
         }
     }
 }

@@ -46,7 +46,7 @@ public final class Jobs implements AutoCloseable {
      */
     public synchronized Job add(String what, Job.Work work) {
         // With a thread for each, no job waits for another one to end.
-        Invariants.check(added++ < LaneLimits.JOB_THREADS, "there are more jobs than threads for them");
+        Invariants.check(added++ < Lane.JOB.threads(), "there are more jobs than threads for them");
         return scheduler.job(Lane.JOB, what, RESTART_NANOS, () -> {
             if (!begin()) {
                 return Job.WHEN_ASKED;

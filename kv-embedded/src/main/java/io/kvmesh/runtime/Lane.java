@@ -2,23 +2,53 @@ package io.kvmesh.runtime;
 
 /**
  * The named executors of a member. A lane runs its tasks in the order they were offered; a lane with more than one
- * thread ({@link #READ}, {@link #CALLBACK}, {@link #COMPACT}) may run several at once. Every lane has a bounded queue.
+ * thread ({@link #READ}, {@link #CALLBACK}, {@link #COMPACT}) may run several at once. Every {@link Scheduler}, the
+ * simulated one included, keeps to the bounds here.
  */
 public enum Lane {
     /** Gossip, failure detection, ring changes: the single writer of all control-plane state. */
-    CONTROL,
+    CONTROL(1, 8_192),
     /** Syncs the commit log and prepares its next segment. */
-    LOG,
+    LOG(1, 1_024),
     /** Replica reads that have to go to disk, and other work that must not block a transport thread. */
-    READ,
+    READ(2, 4_096),
     /** Writes memtables to SSTables. */
-    FLUSH,
+    FLUSH(1, 256),
     /** Merges SSTables. */
-    COMPACT,
+    COMPACT(2, 256),
     /** Keeps hints for members that missed a write, and replays them: the only user of the hint store. */
-    HINT,
+    HINT(1, 1_024),
     /** Runs code of the user: completions of asynchronous calls, listeners. */
-    CALLBACK,
+    CALLBACK(2, 16_384),
     /** Runs {@link Job}s, whose code may wait. Its threads end when there is nothing to do. */
-    JOB
+    JOB(16, 256);
+
+    /** So many callbacks may wait for something at once. */
+    static final int CALLBACKS_WAITING_MAX = 256;
+
+    private final int threads;
+    private final int tasksMax;
+
+    Lane(int threads, int tasksMax) {
+        this.threads = threads;
+        this.tasksMax = tasksMax;
+    }
+
+    /** How many tasks run at once at most. */
+    public int threads() {
+        return threads;
+    }
+
+    /**
+     * How many tasks run at once on a machine with so many processors. Merging always finds something to do. It gets
+     * half of the processors, so that it does not crowd out callers who wait for answers.
+     */
+    int threads(int processors) {
+        return this == COMPACT ? Math.min(threads, Math.max(1, processors / 2)) : threads;
+    }
+
+    /** How many tasks may wait for a thread. */
+    public int tasksMax() {
+        return tasksMax;
+    }
 }

@@ -1,5 +1,6 @@
 package io.kvmesh.runtime;
 
+import io.kvmesh.runtime.Blocking.StoreThread;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
@@ -137,7 +138,7 @@ final class LaneWorkers {
 
     private void startThread() {
         String name = threadsMax == 1 ? threadName : threadName + "-" + (startedThreads + 1);
-        Thread thread = DaemonThreads.create(name, this::runTasks);
+        Thread thread = newThread(name, this::runTasks);
         thread.start();
         startedThreads++;
         threads.add(thread);
@@ -194,6 +195,21 @@ final class LaneWorkers {
             log.error("Something failed on {}, which goes on", thread, failure);
         } catch (Throwable unreported) {
             // There is no other place to tell it.
+        }
+    }
+
+    /**
+     * A named thread that does not keep the JVM alive. It inherits no thread locals: it may be started by any thread of
+     * the application, and must not keep alive what happens to be bound there.
+     */
+    static Thread newThread(String name, Runnable body) {
+        return new DaemonThread(name, body);
+    }
+
+    private static final class DaemonThread extends Thread implements StoreThread {
+        DaemonThread(String name, Runnable body) {
+            super(null, body, name, 0, false);
+            setDaemon(true);
         }
     }
 }

@@ -1,5 +1,6 @@
 package io.kvmesh.runtime;
 
+import io.kvmesh.runtime.Blocking.StoreThread;
 import java.util.concurrent.locks.LockSupport;
 
 /** Waits by parking the calling thread. Stateless, safe for any thread. */

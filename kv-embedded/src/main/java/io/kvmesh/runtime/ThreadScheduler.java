@@ -46,15 +46,15 @@ public final class ThreadScheduler implements Scheduler {
         int processors = Runtime.getRuntime().availableProcessors();
         for (Lane lane : Lane.values()) {
             String threadName = prefix + lane.name().toLowerCase(Locale.ROOT);
-            int threads = LaneLimits.threads(lane, processors);
+            int threads = lane.threads(processors);
             boolean isOfUser = lane == Lane.CALLBACK;
             lanes.put(
                     lane,
                     new LaneWorkers(
                             threadName,
                             threads,
-                            isOfUser ? LaneLimits.CALLBACKS_WAITING_MAX : threads,
-                            LaneLimits.tasksMax(lane),
+                            isOfUser ? Lane.CALLBACKS_WAITING_MAX : threads,
+                            lane.tasksMax(),
                             isOfUser || lane == Lane.JOB ? IDLE_MILLIS_MAX : 0,
                             isOfUser));
         }

@@ -5,6 +5,7 @@ import io.kvmesh.model.NodeId;
 import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
+import io.kvmesh.runtime.Scheduler.Cancellable;
 import io.kvmesh.transport.HelloFrames.Greeting;
 import io.kvmesh.transport.HelloFrames.Rejection;
 import java.util.HashMap;
@@ -14,6 +15,8 @@ import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Agrees sessions by hello and acknowledgement. Confined to the control lane.
@@ -457,5 +460,144 @@ final class Handshake {
     private void sendToAddress(PeerAddress to, ByteWriter frame) {
         metrics.sent.increment();
         transport.sendToAddress(to, frame.array(), 0, frame.length());
+    }
+
+    /** A hello that is said again and again until it is answered. Confined to the control lane. */
+    private static final class HelloAttempt {
+        static final long FIRST_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
+        static final long LAST_DELAY_NANOS = TimeUnit.SECONDS.toNanos(2);
+        static final long REJECTED_DELAY_NANOS = TimeUnit.SECONDS.toNanos(5);
+        /** Hellos in quick succession, five seconds long, before the pauses between them grow. */
+        static final int QUICK_HELLOS = 25;
+
+        /** So many hellos, a second long, leave no doubt that the connection is dead or the peer does not listen. */
+        private static final int HELLOS_IN_VAIN = 5;
+
+        final long id;
+        /** The member that is sought, or null for whoever listens at the address. */
+        final @Nullable NodeId node;
+
+        private PeerAddress address;
+        private long generation;
+        private int said;
+        private long delayNanos = FIRST_DELAY_NANOS;
+        private boolean rejected;
+        private boolean done;
+        private @Nullable Cancellable timer;
+
+        HelloAttempt(long id, @Nullable PeerId peer, PeerAddress address) {
+            this.id = id;
+            this.node = peer == null ? null : peer.node();
+            this.generation = peer == null ? 0 : peer.generation();
+            this.address = address;
+        }
+
+        PeerAddress address() {
+            return address;
+        }
+
+        long generation() {
+            return generation;
+        }
+
+        int hellosSaid() {
+            return said;
+        }
+
+        /** Follows a member that is known to have started again, maybe elsewhere. */
+        void redirect(PeerId peer, PeerAddress newAddress) {
+            if (peer.generation() >= generation) {
+                generation = peer.generation();
+                address = newAddress;
+            }
+        }
+
+        void slowDown() {
+            rejected = true;
+        }
+
+        /** Whether nobody has answered for so long that the next hello should go on another connection. */
+        boolean isInVain() {
+            return said >= HELLOS_IN_VAIN && !rejected;
+        }
+
+        /** How long to wait for an answer to the hello that was just said. */
+        long nextDelayNanos() {
+            said++;
+            if (rejected) {
+                return REJECTED_DELAY_NANOS;
+            }
+            if (said > QUICK_HELLOS) {
+                delayNanos = Math.min(LAST_DELAY_NANOS, delayNanos + delayNanos / 2);
+            }
+            return delayNanos;
+        }
+
+        void setTimer(Cancellable newTimer) {
+            timer = newTimer;
+        }
+
+        boolean isDone() {
+            return done;
+        }
+
+        void finish() {
+            done = true;
+            Cancellable running = timer;
+            if (running != null) {
+                running.cancel();
+            }
+        }
+    }
+
+    /**
+     * Tells the operator and the listener why a session was refused, once a minute for each address and reason.
+     * Confined to the control lane.
+     */
+    private static final class RejectionReports {
+        /**
+         * Addresses whose last report is remembered; beyond it the eldest is forgotten and may be reported again early.
+         */
+        static final int ADDRESSES_MAX = 256;
+
+        private static final Logger LOG = LoggerFactory.getLogger(RejectionReports.class);
+
+        private final Clock clock;
+        private final PeerSessions.Listener listener;
+        private final Map<PeerAddress, Report> reports = new LinkedHashMap<>();
+
+        private record Report(String reason, long atNanos) {}
+
+        RejectionReports(Clock clock, PeerSessions.Listener listener) {
+            this.clock = clock;
+            this.listener = listener;
+        }
+
+        void rejectedBy(PeerAddress address, String reason) {
+            if (isNews(address, reason)) {
+                LOG.warn("the member at {} refused to talk to this one: {}", address, reason);
+                listener.onRejected(address, reason);
+            }
+        }
+
+        void rejected(PeerAddress address, String reason) {
+            if (isNews(address, reason)) {
+                LOG.warn("refused to talk to the member at {}: {}", address, reason);
+                listener.onRejected(address, reason);
+            }
+        }
+
+        private boolean isNews(PeerAddress address, String reason) {
+            long now = clock.monotonicNanos();
+            Report last = reports.get(address);
+            if (last != null && last.reason().equals(reason) && now - last.atNanos() < LogThrottle.INTERVAL_NANOS) {
+                return false;
+            }
+            if (last == null && reports.size() >= ADDRESSES_MAX) {
+                reports.remove(reports.keySet().iterator().next());
+            }
+            reports.put(address, new Report(reason, now));
+            return true;
+        }
     }
 }

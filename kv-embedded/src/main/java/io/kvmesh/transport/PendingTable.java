@@ -1,8 +1,15 @@
 package io.kvmesh.transport;
 
+import io.kvmesh.runtime.Clock;
+import io.kvmesh.runtime.Job;
+import io.kvmesh.runtime.Lane;
+import io.kvmesh.runtime.Scheduler;
+import io.kvmesh.transport.Messenger.ReplyHandler;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -148,6 +155,143 @@ final class PendingTable {
 
         private int home(long correlation) {
             return (int) (correlation >>> STRIPE_BITS) & (slots.length - 1);
+        }
+    }
+
+    /**
+     * One registered operation and the requests of it that await replies. Guarded by its own monitor; it calls nobody
+     * while it holds it.
+     */
+    static final class PendingOperation {
+        private static final int REQUESTS_TYPICAL = 4;
+
+        final long correlation;
+        final ReplyHandler handler;
+        final long deadlineNanos;
+        private @Nullable PeerBudget[] peers = new PeerBudget[REQUESTS_TYPICAL];
+        /** Verb code and frame size of each request: the code in the upper half. */
+        private long[] requests = new long[REQUESTS_TYPICAL];
+
+        private int count;
+        private boolean ended;
+
+        PendingOperation(long correlation, ReplyHandler handler, long deadlineNanos) {
+            this.correlation = correlation;
+            this.handler = handler;
+            this.deadlineNanos = deadlineNanos;
+        }
+
+        /** Notes a request, which already holds its part of the budget. False if the operation has ended. */
+        synchronized boolean add(PeerBudget peer, int verbCode, int frameBytes) {
+            if (ended) {
+                return false;
+            }
+            if (count == requests.length) {
+                peers = Arrays.copyOf(peers, count * 2);
+                requests = Arrays.copyOf(requests, count * 2);
+            }
+            peers[count] = peer;
+            requests[count] = (long) verbCode << 32 | frameBytes;
+            count++;
+            return true;
+        }
+
+        /**
+         * Releases one request of that verb to that peer, because it was answered or failed.
+         *
+         * @return whether there was one; a duplicate answer finds none
+         */
+        synchronized boolean settle(PeerBudget peer, int verbCode) {
+            for (int i = 0; i < count; i++) {
+                if (peers[i] == peer && requests[i] >>> 32 == verbCode) {
+                    removeAt(i);
+                    return true;
+                }
+            }
+            return false;
+        }
+
+        /** Releases all requests to a peer and tells how many there were. */
+        synchronized int settleAll(PeerBudget peer) {
+            int settled = 0;
+            for (int i = count - 1; i >= 0; i--) {
+                if (peers[i] == peer) {
+                    removeAt(i);
+                    settled++;
+                }
+            }
+            return settled;
+        }
+
+        /** Releases everything; from here on nothing can be added or settled. */
+        synchronized void end() {
+            ended = true;
+            while (count > 0) {
+                PeerBudget peer = peers[count - 1];
+                if (peer != null) {
+                    peer.noteMissed();
+                }
+                removeAt(count - 1);
+            }
+        }
+
+        private void removeAt(int index) {
+            PeerBudget peer = peers[index];
+            if (peer != null) {
+                peer.release((int) requests[index]);
+            }
+            count--;
+            System.arraycopy(peers, index + 1, peers, index, count - index);
+            System.arraycopy(requests, index + 1, requests, index, count - index);
+            peers[count] = null;
+        }
+    }
+
+    /**
+     * Ticks all registered operations again and again, as long as there are any, and ends those whose deadline has
+     * passed. Safe for any thread; ticks come on the control lane.
+     */
+    static final class OperationTicks {
+        private final PendingTable pending;
+        private final Clock clock;
+        private final Consumer<RuntimeException> onFailure;
+        private final Job sweep;
+
+        /** @param onFailure learns what an operation threw at its tick */
+        OperationTicks(PendingTable pending, Clock clock, Scheduler scheduler, Consumer<RuntimeException> onFailure) {
+            this.pending = pending;
+            this.clock = clock;
+            this.onFailure = onFailure;
+            this.sweep = scheduler.job(
+                    Lane.CONTROL, "ending calls whose time is over", PeerMessenger.TICK_NANOS, this::sweep);
+        }
+
+        /** Sees to it that an operation that was registered is ticked. */
+        void arm() {
+            sweep.runAfter(PeerMessenger.TICK_NANOS);
+        }
+
+        private long sweep() {
+            long now = clock.monotonicNanos();
+            for (PendingOperation operation : pending.snapshot()) {
+                if (pending.get(operation.correlation) == operation) {
+                    tick(operation, now);
+                }
+            }
+            return pending.size() > 0 ? PeerMessenger.TICK_NANOS : Job.WHEN_ASKED;
+        }
+
+        private void tick(PendingOperation operation, long now) {
+            try {
+                operation.handler.onTick(now);
+            } catch (RuntimeException e) {
+                onFailure.accept(e);
+            } finally {
+                // An operation that fails with an error at each tick keeps those behind it waiting, but not for ever.
+                if (now - operation.deadlineNanos >= 0 && pending.remove(operation.correlation) != null) {
+                    operation.end();
+                }
+            }
         }
     }
 }

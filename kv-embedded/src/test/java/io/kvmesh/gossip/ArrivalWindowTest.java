@@ -3,6 +3,7 @@ package io.kvmesh.gossip;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 
+import io.kvmesh.gossip.FailureDetector.ArrivalWindow;
 import io.kvmesh.runtime.RandomSource;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;

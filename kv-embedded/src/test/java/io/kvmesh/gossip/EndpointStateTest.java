@@ -2,6 +2,8 @@ package io.kvmesh.gossip;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.kvmesh.gossip.EndpointState.EndpointStatus;
+import io.kvmesh.gossip.EndpointState.RingNote;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.transport.PeerAddress;

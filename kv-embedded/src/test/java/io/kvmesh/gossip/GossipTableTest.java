@@ -2,6 +2,8 @@ package io.kvmesh.gossip;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.kvmesh.gossip.EndpointState.EndpointStatus;
+import io.kvmesh.gossip.EndpointState.RingNote;
 import io.kvmesh.gossip.GossipMessage.Delta;
 import io.kvmesh.gossip.GossipMessage.DigestEntry;
 import io.kvmesh.gossip.GossipMessage.StateDelta;

@@ -2,6 +2,7 @@ package io.kvmesh.gossip;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.kvmesh.gossip.Roster.ListeningClock;
 import org.junit.jupiter.api.Test;
 
 class ListeningClockTest {

@@ -29,7 +29,7 @@ import io.kvmesh.runtime.RandomSource;
 import io.kvmesh.storage.ManualScheduler;
 import io.kvmesh.storage.StorageConfig;
 import io.kvmesh.storage.StorageEngine;
-import io.kvmesh.transport.ReplyHandler;
+import io.kvmesh.transport.Messenger.ReplyHandler;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;

@@ -5,14 +5,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.kvmesh.api.MemberState;
 import io.kvmesh.gossip.EndpointState;
-import io.kvmesh.gossip.EndpointStatus;
+import io.kvmesh.gossip.EndpointState.EndpointStatus;
+import io.kvmesh.gossip.EndpointState.RingNote;
 import io.kvmesh.gossip.Farewell;
 import io.kvmesh.gossip.GossipCodec;
 import io.kvmesh.gossip.GossipMessage.Delta;
 import io.kvmesh.gossip.GossipMessage.Digest;
 import io.kvmesh.gossip.GossipMessage.DigestEntry;
 import io.kvmesh.gossip.Place;
-import io.kvmesh.gossip.RingNote;
 import io.kvmesh.ring.RingState;
 import io.kvmesh.transport.PeerAddress;
 import io.kvmesh.transport.Verb;

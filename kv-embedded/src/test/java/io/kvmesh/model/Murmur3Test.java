@@ -2,6 +2,7 @@ package io.kvmesh.model;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.kvmesh.model.Murmur3.Hash128;
 import io.kvmesh.runtime.RandomSource;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;

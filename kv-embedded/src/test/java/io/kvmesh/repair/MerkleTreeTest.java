@@ -3,8 +3,8 @@ package io.kvmesh.repair;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.kvmesh.model.Cell;
-import io.kvmesh.model.Hash128;
 import io.kvmesh.model.Key;
+import io.kvmesh.model.Murmur3.Hash128;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.Version;
 import java.io.IOException;

@@ -154,7 +154,7 @@ class JobTest {
 
     @Test
     void thereAreNoMoreJobsThanThreadsForThem() {
-        for (int i = 0; i < LaneLimits.JOB_THREADS; i++) {
+        for (int i = 0; i < Lane.JOB.threads(); i++) {
             jobs.add("idle", () -> Job.WHEN_ASKED);
         }
         assertThatThrownBy(() -> jobs.add("one more", () -> Job.WHEN_ASKED)).hasMessageContaining("threads");

@@ -140,12 +140,12 @@ class ThreadSchedulerTest {
     void refusesATaskWhenTheLaneIsFull(Lane lane) {
         AtomicInteger ran = new AtomicInteger();
         blockAllThreads(lane);
-        for (int i = 0; i < LaneLimits.tasksMax(lane); i++) {
+        for (int i = 0; i < lane.tasksMax(); i++) {
             assertThat(scheduler.offer(lane, ran::incrementAndGet)).isTrue();
         }
         assertThat(scheduler.offer(lane, () -> ran.addAndGet(1_000_000))).isFalse();
         gate.countDown();
-        await().until(() -> ran.get() == LaneLimits.tasksMax(lane));
+        await().until(() -> ran.get() == lane.tasksMax());
         assertThat(scheduler.offer(lane, ran::incrementAndGet)).isTrue();
     }
 
@@ -311,7 +311,7 @@ class ThreadSchedulerTest {
         while (impatient.offer(Lane.CALLBACK, this::awaitGate)) {
             offered++;
         }
-        assertThat(offered).isGreaterThanOrEqualTo(LaneLimits.CALLBACK_TASKS_MAX);
+        assertThat(offered).isGreaterThanOrEqualTo(Lane.CALLBACK.tasksMax());
         impatient.schedule(Lane.CALLBACK, 0, ran::incrementAndGet);
         impatient.close();
         assertThat(impatient.offer(Lane.CALLBACK, ran::incrementAndGet)).isTrue();
@@ -370,14 +370,14 @@ class ThreadSchedulerTest {
 
     @Test
     void mergesGetHalfOfTheProcessorsButAtLeastOne() {
-        assertThat(LaneLimits.threads(Lane.COMPACT, 1)).isEqualTo(1);
-        assertThat(LaneLimits.threads(Lane.COMPACT, 3)).isEqualTo(1);
-        assertThat(LaneLimits.threads(Lane.COMPACT, 64)).isEqualTo(LaneLimits.COMPACT_THREADS);
-        assertThat(LaneLimits.threads(Lane.READ, 1)).isEqualTo(LaneLimits.READ_THREADS);
+        assertThat(Lane.COMPACT.threads(1)).isEqualTo(1);
+        assertThat(Lane.COMPACT.threads(3)).isEqualTo(1);
+        assertThat(Lane.COMPACT.threads(64)).isEqualTo(Lane.COMPACT.threads());
+        assertThat(Lane.READ.threads(1)).isEqualTo(Lane.READ.threads());
     }
 
     private static int threads(Lane lane) {
-        return LaneLimits.threads(lane, Runtime.getRuntime().availableProcessors());
+        return lane.threads(Runtime.getRuntime().availableProcessors());
     }
 
     /** Occupies every thread of the lane until the gate opens. */

@@ -3,6 +3,7 @@ package io.kvmesh.transport;
 import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.model.NodeId;
+import io.kvmesh.transport.Messenger.ReplyHandler;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;

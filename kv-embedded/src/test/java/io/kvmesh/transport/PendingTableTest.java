@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.kvmesh.codec.ByteReader;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.runtime.RandomSource;
+import io.kvmesh.transport.Messenger.ReplyHandler;
+import io.kvmesh.transport.PendingTable.PendingOperation;
 import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 

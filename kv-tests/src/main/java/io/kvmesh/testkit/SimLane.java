@@ -1,7 +1,6 @@
 package io.kvmesh.testkit;
 
 import io.kvmesh.runtime.Lane;
-import io.kvmesh.runtime.LaneLimits;
 import java.util.ArrayDeque;
 
 /**
@@ -24,7 +23,7 @@ final class SimLane {
     }
 
     boolean offer(Runnable task) {
-        if (queue.size() >= LaneLimits.tasksMax(lane)) {
+        if (queue.size() >= lane.tasksMax()) {
             return false;
         }
         queue.addLast(task);
@@ -37,7 +36,7 @@ final class SimLane {
     }
 
     private void startTasks() {
-        while (busyThreads < LaneLimits.threads(lane)) {
+        while (busyThreads < lane.threads()) {
             Runnable task = queue.pollFirst();
             if (task == null) {
                 return;

@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.kvmesh.node.Environment;
 import io.kvmesh.runtime.Lane;
-import io.kvmesh.runtime.LaneLimits;
 import io.kvmesh.runtime.Scheduler;
 import io.kvmesh.runtime.Signal;
 import java.time.Duration;
@@ -34,7 +33,7 @@ class SimSchedulerTest {
         assertThat(ran).as("nothing runs inside offer").isEmpty();
         cluster.runFor(SECOND);
         assertThat(ran).hasSize(100);
-        assertThat(ran.equals(ran.stream().sorted().toList())).isEqualTo(LaneLimits.threads(lane) == 1);
+        assertThat(ran.equals(ran.stream().sorted().toList())).isEqualTo(lane.threads() == 1);
     }
 
     @Test
@@ -60,7 +59,7 @@ class SimSchedulerTest {
         while (scheduler.offer(lane, () -> ran.add("task"))) {
             taken++;
         }
-        assertThat(taken).isEqualTo(LaneLimits.tasksMax(lane) + LaneLimits.threads(lane));
+        assertThat(taken).isEqualTo(lane.tasksMax() + lane.threads());
         cluster.runFor(Duration.ofSeconds(10));
         assertThat(ran).hasSize(taken);
         assertThat(scheduler.offer(lane, () -> {})).isTrue();

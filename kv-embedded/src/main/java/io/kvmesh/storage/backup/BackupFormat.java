@@ -5,7 +5,7 @@ import io.kvmesh.api.StoreException;
 import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.codec.MalformedBytesException;
-import io.kvmesh.model.Hash128;
+import io.kvmesh.model.Murmur3.Hash128;
 import io.kvmesh.model.NodeId;
 import java.nio.file.Path;
 import java.util.ArrayList;

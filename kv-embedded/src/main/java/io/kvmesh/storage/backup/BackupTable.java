@@ -1,6 +1,6 @@
 package io.kvmesh.storage.backup;
 
-import io.kvmesh.model.Hash128;
+import io.kvmesh.model.Murmur3.Hash128;
 import java.nio.file.Path;
 import java.util.Locale;
 import java.util.regex.Pattern;

@@ -2,8 +2,8 @@ package io.kvmesh.storage.sstable;
 
 import io.kvmesh.api.CorruptDataException;
 import io.kvmesh.codec.ByteWriter;
-import io.kvmesh.model.Hash128;
 import io.kvmesh.model.Murmur3;
+import io.kvmesh.model.Murmur3.Hash128;
 import io.kvmesh.runtime.FileSystem;
 import java.io.IOException;
 import java.nio.file.Path;

@@ -1,6 +1,6 @@
 package io.kvmesh.transport.jgroups;
 
-import io.kvmesh.runtime.StoreThread;
+import io.kvmesh.runtime.Blocking.StoreThread;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;

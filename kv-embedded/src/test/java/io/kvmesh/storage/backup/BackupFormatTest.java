@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.kvmesh.api.CorruptDataException;
 import io.kvmesh.api.StoreException;
 import io.kvmesh.codec.ByteWriter;
-import io.kvmesh.model.Hash128;
+import io.kvmesh.model.Murmur3.Hash128;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.runtime.RandomSource;
 import java.io.IOException;
