@@ -17,7 +17,7 @@ import io.kvmesh.replica.ManyKeys.Found;
 import io.kvmesh.replica.PeerCall;
 import io.kvmesh.replica.Refusal;
 import io.kvmesh.replica.ReplicaMessages;
-import io.kvmesh.replica.ReplyStatus;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.replica.RingFence.Verdict;
 import io.kvmesh.runtime.Signal;
 import io.kvmesh.transport.Verb;

@@ -11,7 +11,7 @@ import io.kvmesh.model.Version;
 import io.kvmesh.replica.PageMessages.KeyedCell;
 import io.kvmesh.replica.PeerCall;
 import io.kvmesh.replica.Refusal;
-import io.kvmesh.replica.ReplyStatus;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.replica.RingFence.Verdict;
 import io.kvmesh.replica.ScanPage;
 import io.kvmesh.replica.ScanPage.Want;

@@ -11,6 +11,7 @@ import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.concurrent.atomic.AtomicLong;
 
 /**
  * The hints that are kept, within their bounds. Confined to the hint lane, but for {@link #kept()}.
@@ -164,5 +165,19 @@ final class HintBook {
 
     private static long bytes(List<Hint> hints) {
         return hints.stream().mapToLong(Hint::bytes).sum();
+    }
+
+    /** What became of hints since the start of this member. Safe for any thread. */
+    static final class HintCounters {
+        /** Hints that were written down. */
+        final AtomicLong kept = new AtomicLong();
+        /** Hints that their targets acknowledged. */
+        final AtomicLong replayed = new AtomicLong();
+        /** Hints that grew too old, or were not made because their target had been away for too long. */
+        final AtomicLong expired = new AtomicLong();
+        /** Hints that had to go because there were too many for their target. */
+        final AtomicLong dropped = new AtomicLong();
+        /** Hints that were never written down. */
+        final AtomicLong refused = new AtomicLong();
     }
 }

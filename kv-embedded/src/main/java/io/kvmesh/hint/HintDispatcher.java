@@ -15,7 +15,7 @@ import io.kvmesh.replica.PeerCall;
 import io.kvmesh.replica.Refusal;
 import io.kvmesh.replica.Replica;
 import io.kvmesh.replica.ReplicaMessages;
-import io.kvmesh.replica.ReplyStatus;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.replica.RingFence.Verdict;
 import io.kvmesh.replica.Settler;
 import io.kvmesh.replica.Vote;
@@ -339,6 +339,41 @@ final class HintDispatcher implements HintReplay.Replays {
             // Nobody knows what it still waits for. The next look begins anew, as after a restart.
             replays.remove(replay.target());
             throw e;
+        }
+    }
+
+    /**
+     * Spreads bytes over time: what is sent puts off what comes next. Confined to the hint lane.
+     *
+     * <p>Of time that was not used only a moment is made up for, so that timers may be late and a long silence is still
+     * not followed by a flood.
+     */
+    static final class Throttle {
+        static final long MADE_UP_NANOS_MAX = TimeUnit.MILLISECONDS.toNanos(10);
+
+        private static final double NANOS_PER_SECOND = 1e9;
+
+        private final Clock clock;
+        private final long bytesPerSecond;
+        private boolean used;
+        private long freeAtNanos;
+
+        Throttle(Clock clock, long bytesPerSecond) {
+            this.clock = clock;
+            this.bytesPerSecond = bytesPerSecond;
+        }
+
+        /** How long to wait before the next bytes may be sent; 0 if they may be sent now. */
+        long waitNanos() {
+            return used ? Math.max(0, freeAtNanos - clock.monotonicNanos()) : 0;
+        }
+
+        /** Notes that bytes are sent now. */
+        void sent(long bytes) {
+            long earliestNanos = clock.monotonicNanos() - MADE_UP_NANOS_MAX;
+            long fromNanos = used && freeAtNanos - earliestNanos > 0 ? freeAtNanos : earliestNanos;
+            freeAtNanos = fromNanos + (long) (bytes * (NANOS_PER_SECOND / bytesPerSecond));
+            used = true;
         }
     }
 }

@@ -1,5 +1,6 @@
 package io.kvmesh.hint;
 
+import io.kvmesh.hint.HintBook.HintCounters;
 import io.kvmesh.metadata.Hint;
 import io.kvmesh.metadata.HintStoreException;
 import io.kvmesh.runtime.Clock;
@@ -168,5 +169,14 @@ final class HintQueue {
             next = taken.size() < countMax ? waiting.pollFirst() : null;
         }
         return taken;
+    }
+
+    /** Learns once what became of a hint that was to be kept. Called on any thread; must not block. */
+    interface HintListener {
+        /** The hint is durable. */
+        void onKept();
+
+        /** The hint is not kept, as far as is known. */
+        void onNotKept(String reason);
     }
 }

@@ -4,6 +4,8 @@ import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.HintsInfo;
 import io.kvmesh.api.HintsInfo.TargetHints;
 import io.kvmesh.codec.ByteReader;
+import io.kvmesh.hint.HintBook.HintCounters;
+import io.kvmesh.hint.HintQueue.HintListener;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.metadata.Hint;
 import io.kvmesh.metadata.HintStore;

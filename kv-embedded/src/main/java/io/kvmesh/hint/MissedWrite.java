@@ -2,6 +2,7 @@ package io.kvmesh.hint;
 
 import io.kvmesh.api.KvException;
 import io.kvmesh.codec.ByteReader;
+import io.kvmesh.hint.HintQueue.HintListener;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
@@ -10,7 +11,7 @@ import io.kvmesh.model.NodeId;
 import io.kvmesh.replica.HintMessages;
 import io.kvmesh.replica.PeerCall;
 import io.kvmesh.replica.Refusal;
-import io.kvmesh.replica.ReplyStatus;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.replica.Vote;
 import io.kvmesh.transport.Verb;
 import java.util.ArrayList;

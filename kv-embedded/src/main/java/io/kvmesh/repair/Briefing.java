@@ -10,6 +10,8 @@ import io.kvmesh.model.KeySpan;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.Version;
+import io.kvmesh.repair.CellTransfer.MovedCells;
+import io.kvmesh.repair.MerkleMessages.MerkleKind;
 import io.kvmesh.replica.PageMessages.KeyedCell;
 import io.kvmesh.replica.ReplicaMessages;
 import io.kvmesh.replica.Vote;

@@ -93,4 +93,14 @@ final class CellTransfer {
     private static long bytesOf(KeyedCell each) {
         return 4L + each.key().length() + ReplicaMessages.cellBytes(each.cell());
     }
+
+    /**
+     * How many cells a repair has moved so far, also if it does not come to its end. Used by one job.
+     */
+    static final class MovedCells {
+        /** Taken over from others. */
+        long fetched;
+        /** Taken over by others. */
+        long pushed;
+    }
 }

@@ -5,6 +5,8 @@ import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
+import io.kvmesh.repair.CellTransfer.MovedCells;
+import io.kvmesh.repair.CompareScope.TreeBuilding;
 import io.kvmesh.repair.MerkleMessages.Opening;
 import java.util.ArrayList;
 import java.util.BitSet;

@@ -11,7 +11,7 @@ import io.kvmesh.metadata.NodeStoreException;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.replica.PeerCall;
 import io.kvmesh.replica.Refusal;
-import io.kvmesh.replica.ReplyStatus;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.runtime.Blocking;
 import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;

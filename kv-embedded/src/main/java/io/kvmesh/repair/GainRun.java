@@ -11,17 +11,20 @@ import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.repair.RepairPlan.Leg;
 import io.kvmesh.replica.MapLists;
-import io.kvmesh.replica.ReplyStatus;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.ring.RingChange;
 import io.kvmesh.runtime.Signal;
 import io.kvmesh.transport.Verb;
+import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -256,5 +259,34 @@ final class GainRun {
 
     private NodeId self() {
         return seams.view().get().self();
+    }
+
+    /**
+     * Partitions that follow each other and are fetched from the same members. Immutable.
+     *
+     * @param sources all of whom have a part of what there is; null if too few of them are there now
+     */
+    private record Gain(int first, int last, @Nullable List<NodeId> sources) {
+        /** What is fetched as one: if a source fails meanwhile, it is fetched again from its beginning. */
+        static final int PARTITIONS_MAX = 16;
+
+        /** What is still to be fetched of a change, in the order of the partitions. */
+        static List<Gain> of(RingChange change, BitSet wanted, NodeId self, Predicate<NodeId> isAvailable) {
+            List<Gain> gains = new ArrayList<>();
+            for (int partition = wanted.nextSetBit(0); partition >= 0; partition = wanted.nextSetBit(partition + 1)) {
+                List<NodeId> sources = change.sources(partition, self, isAvailable);
+                Gain last = gains.isEmpty() ? null : gains.get(gains.size() - 1);
+                boolean follows = last != null
+                        && last.last + 1 == partition
+                        && partition - last.first < PARTITIONS_MAX
+                        && Objects.equals(last.sources, sources);
+                if (last != null && follows) {
+                    gains.set(gains.size() - 1, new Gain(last.first, partition, sources));
+                } else {
+                    gains.add(new Gain(partition, partition, sources));
+                }
+            }
+            return gains;
+        }
     }
 }

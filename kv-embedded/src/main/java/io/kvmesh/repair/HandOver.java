@@ -8,6 +8,7 @@ import io.kvmesh.model.Key;
 import io.kvmesh.model.KeySpan;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
+import io.kvmesh.repair.CellTransfer.MovedCells;
 import io.kvmesh.repair.Comparison.Compared;
 import io.kvmesh.repair.Comparison.Mode;
 import io.kvmesh.repair.MerkleMessages.Statement;

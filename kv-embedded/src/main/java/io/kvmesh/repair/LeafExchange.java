@@ -8,6 +8,8 @@ import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.Murmur3;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.Version;
+import io.kvmesh.repair.CellTransfer.MovedCells;
+import io.kvmesh.repair.CompareScope.EntryLister;
 import io.kvmesh.repair.Comparison.Mode;
 import io.kvmesh.repair.MerkleMessages.Entry;
 import io.kvmesh.repair.MerkleMessages.EntryPage;

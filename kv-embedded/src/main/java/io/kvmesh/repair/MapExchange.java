@@ -5,6 +5,7 @@ import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.NodeId;
+import io.kvmesh.repair.MerkleMessages.MerkleKind;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;

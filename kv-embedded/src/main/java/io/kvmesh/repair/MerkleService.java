@@ -12,6 +12,8 @@ import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.Version;
+import io.kvmesh.repair.CompareScope.EntryLister;
+import io.kvmesh.repair.MerkleMessages.MerkleKind;
 import io.kvmesh.repair.MerkleMessages.Opening;
 import io.kvmesh.repair.MerkleMessages.Statement;
 import io.kvmesh.replica.PageMessages.KeyedCell;

@@ -6,6 +6,7 @@ import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
+import io.kvmesh.repair.CellTransfer.MovedCells;
 import io.kvmesh.repair.Comparison.Compared;
 import io.kvmesh.repair.Comparison.Mode;
 import io.kvmesh.repair.MerkleMessages.Statement;

@@ -7,7 +7,7 @@ import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.replica.PeerCall;
 import io.kvmesh.replica.Refusal;
-import io.kvmesh.replica.ReplyStatus;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.runtime.Signal;
 import io.kvmesh.transport.Verb;
 import java.util.List;

@@ -11,7 +11,7 @@ import io.kvmesh.repair.RepairPlan.Leg;
 import io.kvmesh.replica.PageMessages;
 import io.kvmesh.replica.PageMessages.KeyedCell;
 import io.kvmesh.replica.PageMessages.Page;
-import io.kvmesh.replica.ReplyStatus;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.storage.CellCursor;
 import io.kvmesh.transport.Verb;
 import java.util.List;

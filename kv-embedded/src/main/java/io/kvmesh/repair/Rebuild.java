@@ -8,6 +8,7 @@ import io.kvmesh.membership.Solitude;
 import io.kvmesh.metadata.NodeStore;
 import io.kvmesh.metadata.NodeStoreException;
 import io.kvmesh.model.NodeId;
+import io.kvmesh.repair.RepairTargets.RepairTarget;
 import io.kvmesh.replica.Replica;
 import io.kvmesh.replica.RingFence;
 import io.kvmesh.runtime.Job;

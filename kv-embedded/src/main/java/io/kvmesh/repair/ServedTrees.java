@@ -3,6 +3,7 @@ package io.kvmesh.repair;
 import io.kvmesh.api.KvException;
 import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.model.MapId;
+import io.kvmesh.repair.CompareScope.TreeBuilding;
 import io.kvmesh.runtime.Job;
 import io.kvmesh.transport.InboundRequest;
 import io.kvmesh.transport.PeerId;

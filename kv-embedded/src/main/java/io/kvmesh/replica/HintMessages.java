@@ -8,6 +8,7 @@ import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.replica.ReplicaMessages.KeyOfMap;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.transport.InboundRequest;
 
 /** The payloads by which a member is asked to keep a hint, as docs/formats/hints.md states them. Stateless. */

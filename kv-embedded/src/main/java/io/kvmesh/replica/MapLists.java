@@ -5,6 +5,7 @@ import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.RingEpoch;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.replica.RingFence.Verdict;
 import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.transport.InboundRequest;

@@ -8,6 +8,7 @@ import io.kvmesh.model.Key;
 import io.kvmesh.model.KeySpan;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.RingEpoch;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;

@@ -10,6 +10,7 @@ import io.kvmesh.replica.PageMessages.KeyedCell;
 import io.kvmesh.replica.PageMessages.Page;
 import io.kvmesh.replica.PageMessages.RestOfRequest;
 import io.kvmesh.replica.ReplicaMessages.Head;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.replica.RingFence.Verdict;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;

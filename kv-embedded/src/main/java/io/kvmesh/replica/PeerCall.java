@@ -5,6 +5,8 @@ import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
+import io.kvmesh.model.RingEpoch;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.transport.Messenger;
 import io.kvmesh.transport.Messenger.ReplyHandler;
 import io.kvmesh.transport.Verb;
@@ -336,5 +338,17 @@ public final class PeerCall implements ReplyHandler {
             question = question.before;
         }
         return question;
+    }
+
+    /** Learns of states of the ring that differ from the one that an operation went by. Called on any thread; short. */
+    @FunctionalInterface
+    public interface RingNews {
+
+        /**
+         * A replica refused a request because it knows another state of the ring, or none.
+         *
+         * @param theirs what the replica knows: later, earlier, or of another ring
+         */
+        void onOtherEpoch(NodeId from, RingEpoch theirs);
     }
 }

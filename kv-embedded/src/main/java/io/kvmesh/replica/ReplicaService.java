@@ -17,6 +17,7 @@ import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
 import io.kvmesh.replica.ReplicaMessages.Head;
 import io.kvmesh.replica.ReplicaMessages.KeyOfMap;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.replica.RingFence.Verdict;
 import io.kvmesh.runtime.Invariants;
 import io.kvmesh.runtime.Lane;

@@ -7,6 +7,7 @@ import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
 import io.kvmesh.replica.ReplicaMessages.KeyOfMap;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.replica.RingFence.Verdict;
 import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.transport.InboundRequest;

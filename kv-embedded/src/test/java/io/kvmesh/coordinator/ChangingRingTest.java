@@ -25,7 +25,7 @@ import io.kvmesh.replica.RecordingMessenger.Sent;
 import io.kvmesh.replica.Refusal;
 import io.kvmesh.replica.Replica;
 import io.kvmesh.replica.ReplicaMessages;
-import io.kvmesh.replica.ReplyStatus;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.replica.RingFence;
 import io.kvmesh.ring.Partitioner;
 import io.kvmesh.ring.Ring;

@@ -8,6 +8,7 @@ import static io.kvmesh.hint.Hints.hints;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.kvmesh.hint.HintBook.HintCounters;
 import io.kvmesh.metadata.Hint;
 import io.kvmesh.metadata.HintStore.Kept;
 import io.kvmesh.metadata.HintStoreException;

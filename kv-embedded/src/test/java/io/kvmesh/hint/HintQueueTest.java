@@ -4,6 +4,8 @@ import static io.kvmesh.hint.Hints.TARGET;
 import static io.kvmesh.hint.Hints.hint;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.kvmesh.hint.HintBook.HintCounters;
+import io.kvmesh.hint.HintQueue.HintListener;
 import io.kvmesh.metadata.Hint;
 import io.kvmesh.metadata.sqlite.SqliteHintStore;
 import io.kvmesh.model.Cell;

@@ -9,6 +9,7 @@ import static io.kvmesh.hint.Hints.hints;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.kvmesh.api.MemberState;
+import io.kvmesh.hint.HintBook.HintCounters;
 import io.kvmesh.hint.HintReplay.Outcome;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.metadata.Hint;

@@ -18,7 +18,7 @@ import io.kvmesh.model.Version;
 import io.kvmesh.replica.RecordingMessenger;
 import io.kvmesh.replica.Refusal;
 import io.kvmesh.replica.Replica;
-import io.kvmesh.replica.ReplyStatus;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.replica.RingFence;
 import io.kvmesh.replica.Vote;
 import io.kvmesh.ring.Partitioner;

@@ -2,6 +2,7 @@ package io.kvmesh.hint;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.kvmesh.hint.HintDispatcher.Throttle;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 

@@ -3,6 +3,7 @@ package io.kvmesh.repair;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.kvmesh.model.Key;
+import io.kvmesh.repair.RepairHistory.ForgettableDeletions;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;

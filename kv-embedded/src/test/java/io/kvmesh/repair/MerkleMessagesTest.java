@@ -15,6 +15,7 @@ import io.kvmesh.model.NodeId;
 import io.kvmesh.model.Version;
 import io.kvmesh.repair.MerkleMessages.Entry;
 import io.kvmesh.repair.MerkleMessages.EntryPage;
+import io.kvmesh.repair.MerkleMessages.MerkleKind;
 import io.kvmesh.repair.MerkleMessages.Opening;
 import io.kvmesh.repair.MerkleMessages.Statement;
 import io.kvmesh.replica.PageMessages.KeyedCell;

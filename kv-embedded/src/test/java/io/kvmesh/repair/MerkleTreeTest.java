@@ -7,6 +7,7 @@ import io.kvmesh.model.Key;
 import io.kvmesh.model.Murmur3.Hash128;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.Version;
+import io.kvmesh.repair.CompareScope.TreeBuilding;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;

@@ -5,6 +5,9 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
+import io.kvmesh.repair.CellTransfer.MovedCells;
+import io.kvmesh.repair.MerkleMessages.MerkleKind;
+import io.kvmesh.repair.RepairHistory.ForgettableDeletions;
 import io.kvmesh.runtime.Lane;
 import java.io.IOException;
 import java.nio.file.Path;

@@ -15,6 +15,7 @@ import io.kvmesh.model.Mutation;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
+import io.kvmesh.repair.MerkleMessages.MerkleKind;
 import io.kvmesh.replica.Replica;
 import io.kvmesh.replica.RingFence;
 import io.kvmesh.ring.Partitioner;

@@ -2,6 +2,7 @@ package io.kvmesh.repair;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.kvmesh.repair.RepairTargets.RepairTarget;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;

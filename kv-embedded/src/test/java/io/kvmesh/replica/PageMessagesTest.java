@@ -16,6 +16,7 @@ import io.kvmesh.model.Version;
 import io.kvmesh.replica.PageMessages.KeyedCell;
 import io.kvmesh.replica.PageMessages.Page;
 import io.kvmesh.replica.PageMessages.RestOfRequest;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import java.util.HexFormat;
 import java.util.List;
 import org.junit.jupiter.api.Test;

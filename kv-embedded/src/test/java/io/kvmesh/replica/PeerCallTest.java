@@ -8,6 +8,7 @@ import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.transport.Messenger.ReplyHandler;
 import io.kvmesh.transport.Messenger.ReplyHandler.Failure;
 import io.kvmesh.transport.Verb;

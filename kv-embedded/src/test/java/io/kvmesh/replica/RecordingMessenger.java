@@ -5,6 +5,7 @@ import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.transport.Messenger;
 import io.kvmesh.transport.Messenger.ReplyHandler;
 import io.kvmesh.transport.Messenger.RequestHandler;

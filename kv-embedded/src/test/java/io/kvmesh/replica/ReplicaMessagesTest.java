@@ -12,6 +12,7 @@ import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import java.util.Collections;
 import java.util.HexFormat;
 import java.util.List;

@@ -15,6 +15,7 @@ import io.kvmesh.model.Mutation;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.runtime.DiskFileSystem;
 import io.kvmesh.runtime.RandomSource;
 import io.kvmesh.runtime.SystemClock;
