@@ -15,7 +15,7 @@ import io.kvmesh.ring.RingState;
 import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
-import io.kvmesh.storage.Damage;
+import io.kvmesh.storage.Damages.Damage;
 import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.transport.Messenger;
 import java.util.ArrayList;

@@ -17,7 +17,7 @@ import io.kvmesh.model.KeySpan;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.ring.Ring;
-import io.kvmesh.storage.Damage;
+import io.kvmesh.storage.Damages.Damage;
 import io.kvmesh.storage.StorageEngine;
 import java.nio.file.Path;
 import java.util.BitSet;

@@ -9,7 +9,7 @@ import io.kvmesh.metadata.NodeStoreException;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.RingEpoch;
-import io.kvmesh.storage.RepairedUntil;
+import io.kvmesh.storage.StorageEngine.RepairedUntil;
 import java.util.Collection;
 import java.util.Map;
 import java.util.TreeSet;

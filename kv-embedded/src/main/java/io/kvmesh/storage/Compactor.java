@@ -9,10 +9,13 @@ import io.kvmesh.runtime.FileSystem;
 import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
-import io.kvmesh.storage.compaction.CompactionPick;
+import io.kvmesh.storage.StorageConfig.CompactionLimits;
+import io.kvmesh.storage.StorageEngine.RepairedUntil;
+import io.kvmesh.storage.WriteThrottle.CompactionPressure;
 import io.kvmesh.storage.compaction.CompactionPicker;
-import io.kvmesh.storage.compaction.PurgeLimits;
-import io.kvmesh.storage.compaction.TableFacts;
+import io.kvmesh.storage.compaction.CompactionPicker.CompactionPick;
+import io.kvmesh.storage.compaction.CompactionPicker.PurgeLimits;
+import io.kvmesh.storage.compaction.CompactionPicker.TableFacts;
 import io.kvmesh.storage.sstable.BlockCache;
 import io.kvmesh.storage.sstable.TableProperties;
 import io.kvmesh.storage.sstable.TableReader;
@@ -29,6 +32,7 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.LongAdder;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
@@ -677,5 +681,15 @@ final class Compactor {
     void close() {
         closing = true;
         present().forEach(merge -> giveUp(merge, new IOException("the store is being closed")));
+    }
+
+    /** What merges of tables did since the store was opened. Safe for any thread. */
+    static final class CompactionCounts {
+        final LongAdder finished = new LongAdder();
+        final LongAdder failed = new LongAdder();
+        final LongAdder bytesRead = new LongAdder();
+        final LongAdder bytesWritten = new LongAdder();
+        /** Tombstones and expired values of which nothing is left. */
+        final LongAdder recordsForgotten = new LongAdder();
     }
 }

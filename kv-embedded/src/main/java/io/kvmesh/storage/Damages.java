@@ -5,6 +5,7 @@ import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.api.StoreException;
 import io.kvmesh.api.StoreReadOnlyException;
 import io.kvmesh.model.KeySpan;
+import io.kvmesh.model.MapId;
 import io.kvmesh.runtime.FileSystem;
 import io.kvmesh.storage.log.CommitLog;
 import io.kvmesh.storage.sstable.BlockCache;
@@ -400,4 +401,11 @@ public final class Damages {
             lock.unlock();
         }
     }
+
+    /**
+     * A table of which some keys, or all, cannot be read. Immutable.
+     *
+     * @param reason what was found first, naming the file and where in it
+     */
+    public record Damage(MapId map, long tableId, String reason) {}
 }

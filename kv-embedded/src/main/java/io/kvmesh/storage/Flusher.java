@@ -10,7 +10,7 @@ import io.kvmesh.runtime.Scheduler;
 import io.kvmesh.storage.log.CommitLog;
 import io.kvmesh.storage.log.LogPosition;
 import io.kvmesh.storage.memtable.Memtable;
-import io.kvmesh.storage.memtable.MemtableScan;
+import io.kvmesh.storage.memtable.Memtable.MemtableScan;
 import io.kvmesh.storage.sstable.BlockCache;
 import io.kvmesh.storage.sstable.TableReader;
 import java.io.IOException;

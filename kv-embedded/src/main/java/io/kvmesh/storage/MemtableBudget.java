@@ -2,6 +2,7 @@ package io.kvmesh.storage;
 
 import io.kvmesh.runtime.ArrayPool;
 import io.kvmesh.runtime.Invariants;
+import io.kvmesh.storage.WriteThrottle.WritePressure;
 import io.kvmesh.storage.memtable.Memtable;
 
 /**

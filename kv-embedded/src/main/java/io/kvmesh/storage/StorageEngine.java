@@ -71,7 +71,6 @@ public final class StorageEngine implements AutoCloseable {
     private final NodeId nodeId;
     private final long generation;
     private final MapRegistry maps;
-    private final MapChoices choices;
     private final CommitLog log;
     private final LogSyncer syncer;
     private final WriteThrottle throttle;
@@ -97,7 +96,6 @@ public final class StorageEngine implements AutoCloseable {
         this.nodeId = manifest.identity().node();
         this.generation = manifest.generation();
         this.maps = opening.maps;
-        this.choices = new MapChoices(manifest, opening.latch);
         this.log = opening.log;
         this.flusher = opening.flusher;
         this.compactor = opening.compactor;
@@ -197,7 +195,7 @@ public final class StorageEngine implements AutoCloseable {
                 requireSame(present.descriptor(), map);
                 return;
             }
-            choices.state(new ManifestItem.MapCreated(map), "the map '" + map.name() + "'");
+            state(new ManifestItem.MapCreated(map), "the map '" + map.name() + "'");
             // After the edit: a record in the log must belong to a map that recovery knows.
             opening.addMap(map, List.of());
             if (map.equals(Clearings.MAP)) {
@@ -223,7 +221,7 @@ public final class StorageEngine implements AutoCloseable {
                     && present.view().tables().isEmpty()
                     && present.view().waiting().isEmpty()
                     && present.view().active().isEmpty()) {
-                choices.state(new ManifestItem.MapCreated(map), "the map '" + map.name() + "'");
+                state(new ManifestItem.MapCreated(map), "the map '" + map.name() + "'");
                 present.redefine(map);
             }
             createMap(map);
@@ -239,7 +237,11 @@ public final class StorageEngine implements AutoCloseable {
     public void chooseCompaction(MapId map, Compaction policy) {
         synchronized (mapCreation) {
             ensureOpen();
-            choices.compaction(require(map), policy);
+            MapStore store = require(map);
+            if (!store.policy().equals(policy)) {
+                state(new ManifestItem.CompactionChosen(map, policy), "the compaction of " + nameOf(store));
+                store.policy(policy);
+            }
         }
         compactor.schedule();
     }
@@ -252,7 +254,7 @@ public final class StorageEngine implements AutoCloseable {
     public void chooseTables(MapId map, Optional<Compression> compression, OptionalInt bloomBitsPerKey) {
         synchronized (mapCreation) {
             ensureOpen();
-            choices.tables(require(map), compression, bloomBitsPerKey);
+            changeTables(require(map), compression, bloomBitsPerKey);
         }
     }
 
@@ -745,5 +747,65 @@ public final class StorageEngine implements AutoCloseable {
                 new StoreException("closing the store in " + config.directory() + " failed: " + failures.get(0));
         failures.forEach(failure::addSuppressed);
         throw failure;
+    }
+
+    /** How the tables of a map are written. What is empty stays as it is. */
+    private void changeTables(MapStore map, Optional<Compression> compression, OptionalInt bloomBitsPerKey) {
+        TableOptions present = map.tableOptions();
+        TableOptions chosen = present.withCompression(compression.orElse(present.compression()))
+                .withBloomBitsPerKey(bloomBitsPerKey.orElse(present.bloomBitsPerKey()));
+        if (chosen.equals(present)) {
+            return;
+        }
+        // Before it is durable: the directory could not be opened again.
+        chosen.requireLibrary(nameOf(map));
+        state(
+                new ManifestItem.TablesChosen(map.descriptor().id(), chosen.compression(), chosen.bloomBitsPerKey()),
+                "the table options of " + nameOf(map));
+        map.tableOptions(chosen);
+    }
+
+    /**
+     * States one fact in the manifest.
+     *
+     * @throws StoreReadOnlyException if that fails, or something failed before
+     */
+    private void state(ManifestItem item, String what) {
+        StoreReadOnlyException refusal = latch.refusal();
+        if (refusal != null) {
+            throw refusal;
+        }
+        try {
+            manifest.edit(item);
+        } catch (IOException e) {
+            throw latch.close("recording " + what + " in the manifest", e);
+        }
+    }
+
+    private static String nameOf(MapStore map) {
+        return "the map '" + map.descriptor().name() + "'";
+    }
+
+    /**
+     * Says whether a cell may be stored. It is asked while no other write changes anything, so its answer and the write
+     * are one step. It must be quick, and call nobody but the engine's {@link StorageEngine#isUnchanged}.
+     */
+    @FunctionalInterface
+    public interface WriteGate {
+        /** Whether to go on. If not, nothing is written, and the write's callback is not called. */
+        boolean admits(Mutation mutation);
+    }
+
+    /** What the replicas of a range have in common. Safe for any thread. */
+    @FunctionalInterface
+    public interface RepairedUntil {
+        /** Nobody compared anything yet. */
+        RepairedUntil NEVER = (map, firstPartition, lastPartition) -> Long.MIN_VALUE;
+
+        /**
+         * The stamp below which all replicas of each of these partitions are known to have the same: from repair, or
+         * since there is no other replica. {@link Long#MIN_VALUE} if that is not known.
+         */
+        long repairedUntilMicros(MapId map, int firstPartition, int lastPartition);
     }
 }

@@ -2,12 +2,17 @@ package io.kvmesh.storage;
 
 import io.kvmesh.api.StorageInfo;
 import io.kvmesh.runtime.Clock;
+import io.kvmesh.storage.Compactor.CompactionCounts;
+import io.kvmesh.storage.compaction.CompactionPicker;
 import io.kvmesh.storage.log.CommitLog;
 import io.kvmesh.storage.sstable.BlockCache;
+import io.kvmesh.storage.sstable.TableProperties;
 import io.kvmesh.storage.sstable.TableReader;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.atomic.LongAdder;
 import java.util.concurrent.locks.ReentrantLock;
 
 /** Collects what the engine tells of itself. Safe for any thread. */
@@ -128,5 +133,122 @@ final class StorageFigures {
                 counts.bytesWritten.sum(),
                 compactor.pendingBytes(),
                 Optional.ofNullable(compactor.blockedReason()));
+    }
+
+    /**
+     * Estimates how many bytes of a map's tables hold what a read would find, without reading any. Used by one thread,
+     * once.
+     *
+     * <ol>
+     *   <li>Tables are taken from the deepest level up, the larger ones of a level first.
+     *   <li>One that overlaps another one taken before is left out, as if it held nothing but overwrites of it.
+     *   <li>Of the others those records count that are no tombstones, unless all of the table expired.
+     * </ol>
+     */
+    private static final class LiveBytes {
+        private final long nowMicros;
+        private final CompactionPicker picker;
+        private final List<Placed> tables = new ArrayList<>();
+
+        private record Placed(TableReader table, int level) {}
+
+        LiveBytes(long nowMicros, CompactionPicker picker) {
+            this.nowMicros = nowMicros;
+            this.picker = picker;
+        }
+
+        /** Returns the level of the table. */
+        int add(TableReader table) {
+            int level = picker.levelOf(Compactor.factsOf(table));
+            tables.add(new Placed(table, level));
+            return level;
+        }
+
+        long bytesMin() {
+            Comparator<Placed> order =
+                    Comparator.comparingInt(Placed::level).thenComparingLong(placed -> placed.table.sizeBytes());
+            tables.sort(order.reversed());
+            List<TableReader> taken = new ArrayList<>();
+            long bytes = 0;
+            for (Placed placed : tables) {
+                TableReader table = placed.table;
+                if (table.properties().expiryMicrosMax() > nowMicros
+                        && taken.stream().noneMatch(other -> overlap(other, table))) {
+                    taken.add(table);
+                    bytes += withoutTombstones(table);
+                }
+            }
+            return bytes;
+        }
+
+        private static boolean overlap(TableReader first, TableReader second) {
+            return first.covers(second.properties().first())
+                    || second.covers(first.properties().first());
+        }
+
+        private static long withoutTombstones(TableReader table) {
+            TableProperties properties = table.properties();
+            double share = (double) (properties.records() - properties.tombstones()) / properties.records();
+            return (long) (table.sizeBytes() * share);
+        }
+    }
+
+    /** What looking up keys took since the store was opened. Safe for any thread; threads that count do not meet. */
+    static final class ReadCounts {
+        private final LongAdder reads = new LongAdder();
+        private final LongAdder bloomChecks = new LongAdder();
+        private final LongAdder tablesSearched = new LongAdder();
+        private final LongAdder bloomFalsePositives = new LongAdder();
+        private final LongAdder blocksSpared = new LongAdder();
+
+        /** Counts keys that were looked up, wherever they were found. */
+        void looked(int keys) {
+            reads.add(keys);
+        }
+
+        /**
+         * Counts what was asked of tables, in one call for a whole look-up.
+         *
+         * @param checks of bloom filters
+         * @param searched tables whose filter let the key pass
+         * @param falsePositives those of them that did not have the key
+         */
+        void asked(int checks, int searched, int falsePositives) {
+            if (checks > 0) {
+                bloomChecks.add(checks);
+            }
+            if (searched > 0) {
+                tablesSearched.add(searched);
+            }
+            if (falsePositives > 0) {
+                bloomFalsePositives.add(falsePositives);
+            }
+        }
+
+        /** Counts searches that had their block at hand from the search before. */
+        void spared(int blocks) {
+            blocksSpared.add(blocks);
+        }
+
+        long reads() {
+            return reads.sum();
+        }
+
+        long bloomChecks() {
+            return bloomChecks.sum();
+        }
+
+        long tablesSearched() {
+            return tablesSearched.sum();
+        }
+
+        long bloomFalsePositives() {
+            return bloomFalsePositives.sum();
+        }
+
+        /** A search looks at one block, unless it is spared that. */
+        long blocksSearched() {
+            return tablesSearched.sum() - blocksSpared.sum();
+        }
     }
 }

@@ -2,7 +2,7 @@ package io.kvmesh.storage;
 
 import io.kvmesh.runtime.DurableDirectories;
 import io.kvmesh.runtime.FileSystem;
-import io.kvmesh.storage.log.EmptyLog;
+import io.kvmesh.storage.log.CommitLog;
 import io.kvmesh.storage.log.LogRecovery;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -109,7 +109,7 @@ final class StoreDirectory {
 
     void complete(ManifestState state) throws IOException {
         files.syncDirectory(tables);
-        EmptyLog.write(files, log, state.identity().node());
+        CommitLog.writeEmpty(files, log, state.identity().node());
         Manifest.write(files, directory, state);
     }
 

@@ -7,6 +7,7 @@ import io.kvmesh.model.Cell;
 import io.kvmesh.model.Mutation;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.Version;
+import io.kvmesh.storage.StorageEngine.WriteGate;
 import io.kvmesh.storage.log.CommitLog;
 import io.kvmesh.storage.log.LogFrame;
 import io.kvmesh.storage.log.LogPosition;

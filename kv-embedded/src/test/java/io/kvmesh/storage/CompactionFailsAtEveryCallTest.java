@@ -15,6 +15,7 @@ import io.kvmesh.model.Cell;
 import io.kvmesh.model.Version;
 import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.RandomSource;
+import io.kvmesh.storage.StorageConfig.CompactionLimits;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;

@@ -4,6 +4,7 @@ import static io.kvmesh.storage.StorageFixture.cell;
 import static io.kvmesh.storage.StorageFixture.write;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.kvmesh.storage.WriteThrottle.CompactionPressure;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;

@@ -13,6 +13,7 @@ import io.kvmesh.api.Durability;
 import io.kvmesh.api.KvException;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.KeySpan;
+import io.kvmesh.storage.Damages.Damage;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -8,6 +8,7 @@ import io.kvmesh.model.Key;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.Version;
 import io.kvmesh.runtime.RandomSource;
+import io.kvmesh.storage.MergingCursor.RecordMerge;
 import io.kvmesh.storage.memtable.Memtable;
 import io.kvmesh.storage.record.RecordSource;
 import io.kvmesh.storage.record.RecordView;

@@ -1,9 +1,13 @@
 package io.kvmesh.storage.backup;
 
 import io.kvmesh.api.BackupInfo;
+import io.kvmesh.model.Murmur3.Hash128;
+import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Locale;
 import java.util.Optional;
+import java.util.regex.Pattern;
 
 /**
  * What a backup consists of. Immutable.
@@ -53,5 +57,28 @@ public record BackupContents(
     @Override
     public String toString() {
         return "backup " + id + " of " + tables.size() + " tables";
+    }
+
+    /**
+     * A table in a repository. Immutable.
+     *
+     * @param crc CRC32C of the whole file
+     * @param identity tells it from other tables of the same member and number, as a restored member may write
+     */
+    public record BackupTable(long tableId, long sizeBytes, int crc, Hash128 identity) {
+        private static final Pattern FILE_NAME = Pattern.compile("[0-9]{10,}-[0-9a-f]+\\.sst");
+
+        /** Whether a file has the name of a table in a repository. */
+        static boolean isTable(Path file) {
+            return FILE_NAME.matcher(String.valueOf(file.getFileName())).matches();
+        }
+
+        String fileName() {
+            return fileName(tableId, identity);
+        }
+
+        static String fileName(long tableId, Hash128 identity) {
+            return String.format(Locale.ROOT, "%010d-%016x%016x.sst", tableId, identity.high(), identity.low());
+        }
     }
 }

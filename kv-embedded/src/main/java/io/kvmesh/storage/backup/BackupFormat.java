@@ -7,6 +7,7 @@ import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.model.Murmur3.Hash128;
 import io.kvmesh.model.NodeId;
+import io.kvmesh.storage.backup.BackupContents.BackupTable;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;

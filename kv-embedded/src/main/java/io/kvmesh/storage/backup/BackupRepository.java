@@ -7,6 +7,7 @@ import io.kvmesh.api.StoreException;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.runtime.FileSystem;
 import io.kvmesh.runtime.FileSystem.FileLock;
+import io.kvmesh.storage.backup.BackupContents.BackupTable;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;

@@ -5,9 +5,9 @@ import io.kvmesh.api.CorruptDataException;
 import io.kvmesh.model.Murmur3.Hash128;
 import io.kvmesh.runtime.FileSystem;
 import io.kvmesh.runtime.FileSystem.FileLock;
-import io.kvmesh.storage.sstable.TableIdentity;
-import io.kvmesh.storage.sstable.TableReport;
+import io.kvmesh.storage.backup.BackupContents.BackupTable;
 import io.kvmesh.storage.sstable.TableVerifier;
+import io.kvmesh.storage.sstable.TableVerifier.TableReport;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -68,7 +68,7 @@ public final class BackupWriter {
     }
 
     private BackupTable include(Source source, Map<String, BackupTable> present) throws IOException {
-        Hash128 identity = TableIdentity.of(files, source.file());
+        Hash128 identity = TableVerifier.identityOf(files, source.file());
         String fileName = BackupTable.fileName(source.tableId(), identity);
         BackupTable earlier = present.get(fileName);
         if (earlier != null

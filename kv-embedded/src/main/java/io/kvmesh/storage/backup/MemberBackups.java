@@ -10,6 +10,7 @@ import io.kvmesh.runtime.FileSystem.AppendFile;
 import io.kvmesh.runtime.FileSystem.FileLock;
 import io.kvmesh.runtime.FileSystem.FileLockedException;
 import io.kvmesh.runtime.FileSystem.ReadFile;
+import io.kvmesh.storage.backup.BackupContents.BackupTable;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;

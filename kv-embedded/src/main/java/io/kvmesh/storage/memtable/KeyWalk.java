@@ -1,5 +1,6 @@
 package io.kvmesh.storage.memtable;
 
+import io.kvmesh.storage.memtable.Leaves.LeafCopy;
 import org.jspecify.annotations.Nullable;
 
 /**

@@ -6,6 +6,8 @@ import io.kvmesh.model.Version;
 import io.kvmesh.runtime.ArrayPool;
 import io.kvmesh.runtime.Invariants;
 import io.kvmesh.runtime.ReaderEpochs;
+import io.kvmesh.storage.record.RecordSource;
+import io.kvmesh.storage.record.RecordView;
 import io.kvmesh.storage.record.ReleasedException;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -251,5 +253,45 @@ public final class Memtable {
     /** The log position up to which this memtable and those before it hold everything of the map. */
     public long sealedPosition() {
         return sealedPosition;
+    }
+
+    /**
+     * Walks a memtable in ascending order without an object for each record, over what is there when it comes by. Not
+     * safe for several threads; any number of scans may walk one memtable while it is written.
+     */
+    public static final class MemtableScan implements RecordSource {
+        private final KeyNodes keys;
+        private final CellArena cells;
+        private final KeyWalk walk;
+        private final byte @Nullable [] to;
+        private final RecordView shown = new RecordView();
+        /** The node that is shown next, or 0. */
+        private int next;
+
+        MemtableScan(SkipList keys, CellArena cells, @Nullable Key from, @Nullable Key to) {
+            this.keys = keys.nodes();
+            this.cells = cells;
+            this.walk = new KeyWalk(keys);
+            this.to = to == null ? null : to.bytes();
+            this.next = from == null ? walk.first() : walk.atOrAfter(from.bytes());
+        }
+
+        @Override
+        public boolean next() {
+            int node = next;
+            if (node == 0 || (to != null && keys.compare(node, to) >= 0)) {
+                next = 0;
+                return false;
+            }
+            keys.show(node, shown);
+            cells.show(keys.number(node), shown);
+            next = walk.next();
+            return true;
+        }
+
+        @Override
+        public RecordView record() {
+            return shown;
+        }
     }
 }

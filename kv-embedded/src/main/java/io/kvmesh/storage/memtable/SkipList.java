@@ -1,6 +1,7 @@
 package io.kvmesh.storage.memtable;
 
 import io.kvmesh.model.Key;
+import io.kvmesh.storage.memtable.Leaves.LeafCopy;
 import java.util.Arrays;
 
 /**
@@ -27,6 +28,7 @@ final class SkipList {
 
     private static final int NONE = Leaves.NONE;
     private static final byte[] NO_BOUND = {};
+    private static final long FINGERPRINT_FACTOR = 0x9E3779B97F4A7C15L;
 
     private final KeyNodes nodes;
     private final Leaves leaves;
@@ -63,7 +65,7 @@ final class SkipList {
         byte[] bytes = key.bytes();
         long high = KeyNodes.prefix(bytes, 0);
         long low = KeyNodes.prefix(bytes, Long.BYTES);
-        int sought = Fingerprint.of(bytes, high, low);
+        int sought = fingerprint(bytes, high, low);
         int leaf = descend(bytes, high, low, 0);
         while (true) {
             int state = leaves.state(leaf);
@@ -85,7 +87,7 @@ final class SkipList {
         byte[] bytes = key.bytes();
         long high = KeyNodes.prefix(bytes, 0);
         long low = KeyNodes.prefix(bytes, Long.BYTES);
-        fingerprint = Fingerprint.of(bytes, high, low);
+        fingerprint = fingerprint(bytes, high, low);
         if (isBehindAll(bytes, high, low)) {
             System.arraycopy(tail, 0, before, 0, HEIGHT_MAX);
             return NONE;
@@ -247,5 +249,19 @@ final class SkipList {
 
     KeyNodes nodes() {
         return nodes;
+    }
+
+    /** A byte that tells most keys apart, so that few of them need be compared. Nothing stored depends on it. */
+    private static int fingerprint(byte[] key, long high, long low) {
+        long hash = (high ^ key.length) * FINGERPRINT_FACTOR;
+        hash = (Long.rotateLeft(hash, 32) ^ low) * FINGERPRINT_FACTOR;
+        int at = KeyNodes.PREFIX_BYTES;
+        for (; at + Long.BYTES <= key.length; at += Long.BYTES) {
+            hash = (Long.rotateLeft(hash, 32) ^ Words.getLong(key, at)) * FINGERPRINT_FACTOR;
+        }
+        if (at < key.length) {
+            hash = (Long.rotateLeft(hash, 32) ^ KeyNodes.prefix(key, at)) * FINGERPRINT_FACTOR;
+        }
+        return (int) (hash >>> 56);
     }
 }

@@ -3,6 +3,7 @@ package io.kvmesh.storage.sstable;
 import io.kvmesh.api.CorruptDataException;
 import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.model.Key;
+import java.io.IOException;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
@@ -111,5 +112,119 @@ final class BlockWalk {
     /** The error of the block that the walk stands on. */
     CorruptDataException damaged(MalformedBytesException cause) {
         return table.damaged(Objects.requireNonNull(entries).entryOffset(entry), cause);
+    }
+
+    /**
+     * Reads the blocks of a table in their order, many with one call of the file system, past the cache. Not safe for
+     * several threads: a block that it gives is valid until the next one is asked for.
+     */
+    static final class ReadAhead implements BlockWalk.Source {
+        static final int READ_BYTES = 256 * 1024;
+
+        private final TableReader table;
+        private byte[] buffer = {};
+        private long bufferOffset;
+        private int bufferLength;
+        private byte[] raw = {};
+
+        ReadAhead(TableReader table) {
+            this.table = table;
+        }
+
+        @Override
+        public Block block(Block entries, int partition, int entry) {
+            long offset;
+            int length;
+            try {
+                offset = entries.entryOffset(entry);
+                length = entries.entryLength(entry);
+                table.file().requirePlace(offset, length);
+            } catch (MalformedBytesException e) {
+                throw table.damaged(table.index().offset(partition), e);
+            }
+            try {
+                return decode(offset, length);
+            } catch (MalformedBytesException e) {
+                return again(offset, length);
+            } catch (IOException e) {
+                throw table.file().failed(e);
+            }
+        }
+
+        @Override
+        public void letGo(Block block) {
+            // Its array is that for the next block.
+        }
+
+        private Block decode(long offset, int length) throws IOException {
+            int from = fill(offset, length);
+            int rawLength = table.file().rawLength(offset, buffer, from, length);
+            if (raw.length < rawLength) {
+                raw = new byte[Math.max(rawLength, 2 * raw.length)];
+            }
+            return TableFile.decode(buffer, from, length, raw, rawLength, table.origins());
+        }
+
+        /** What came with the blocks before may have been changed on the way from the disk. */
+        private Block again(long offset, int length) {
+            bufferLength = 0;
+            try {
+                return table.file().block(offset, length, table.origins());
+            } catch (MalformedBytesException e) {
+                throw table.damaged(offset, e);
+            } catch (IOException e) {
+                throw table.file().failed(e);
+            }
+        }
+
+        /** Sees to it that the buffer has these bytes, and tells where. */
+        private int fill(long offset, int length) throws IOException {
+            if (offset < bufferOffset || offset + length > bufferOffset + bufferLength) {
+                int wanted = (int)
+                        Math.min(Math.max(length, READ_BYTES), table.file().blocksEnd() - offset);
+                buffer = buffer.length >= wanted ? buffer : new byte[wanted];
+                bufferLength = 0;
+                table.file().read(offset, buffer, wanted);
+                bufferOffset = offset;
+                bufferLength = wanted;
+            }
+            return (int) (offset - bufferOffset);
+        }
+    }
+
+    /**
+     * Where the blocks of a user's scan come from. The first ones are read as for a look-up, so that the cache takes
+     * them in: who scans a short range may scan it again. Those behind them are not put there, since a scan that long
+     * would push out what is wanted more. Not safe for several threads.
+     */
+    static final class ScanStart implements BlockWalk.Source {
+        /** Of each table. With records of 100 bytes and blocks of 4 KiB some 300 records. */
+        static final int BLOCKS_KEPT = 8;
+
+        private final TableReader table;
+        private int blocksLeft = BLOCKS_KEPT;
+
+        ScanStart(TableReader table) {
+            this.table = table;
+        }
+
+        @Override
+        public Block block(Block entries, int partition, int entry) {
+            if (blocksLeft == 0) {
+                return table.blockForWalk(entries, partition, entry);
+            }
+            blocksLeft--;
+            return table.blockForScan(entries, partition, entry);
+        }
+
+        @Override
+        public Block partition(TableReader read, int partition) {
+            return blocksLeft == 0 ? read.partitionForWalk(partition) : read.partitionForScan(partition);
+        }
+
+        @Override
+        public void letGo(Block block) {
+            table.letGo(block);
+        }
     }
 }

@@ -3,6 +3,7 @@ package io.kvmesh.storage.sstable;
 import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
+import io.kvmesh.storage.sstable.BlockWalk.ScanStart;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 

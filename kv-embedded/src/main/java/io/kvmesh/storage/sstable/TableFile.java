@@ -8,6 +8,7 @@ import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.runtime.FileSystem;
 import io.kvmesh.runtime.FileSystem.ReadFile;
+import io.kvmesh.storage.sstable.BlockCache.BlockFrames;
 import io.kvmesh.storage.sstable.TableFormat.Footer;
 import io.kvmesh.storage.sstable.TableFormat.Section;
 import java.io.IOException;

@@ -9,6 +9,8 @@ import io.kvmesh.model.Version;
 import io.kvmesh.runtime.FileSystem;
 import io.kvmesh.runtime.Invariants;
 import io.kvmesh.storage.record.ReleasedException;
+import io.kvmesh.storage.sstable.BlockCache.BlockFrames;
+import io.kvmesh.storage.sstable.TableFormat.Origins;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;

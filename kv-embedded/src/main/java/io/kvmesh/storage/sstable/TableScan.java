@@ -4,6 +4,8 @@ import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.model.Key;
 import io.kvmesh.storage.record.RecordSource;
 import io.kvmesh.storage.record.RecordView;
+import io.kvmesh.storage.sstable.BlockWalk.ReadAhead;
+import io.kvmesh.storage.sstable.BlockWalk.ScanStart;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 

@@ -1,15 +1,20 @@
 package io.kvmesh.storage.sstable;
 
+import io.kvmesh.api.CorruptDataException;
 import io.kvmesh.api.KvException;
 import io.kvmesh.codec.ByteReader;
+import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.model.Key;
+import io.kvmesh.model.Murmur3;
+import io.kvmesh.model.Murmur3.Hash128;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.runtime.FileSystem;
 import io.kvmesh.storage.record.RecordView;
 import io.kvmesh.storage.sstable.TableFormat.Footer;
+import io.kvmesh.storage.sstable.TableFormat.Origins;
 import io.kvmesh.storage.sstable.TableFormat.Section;
-import io.kvmesh.storage.sstable.TableReport.Damage;
+import io.kvmesh.storage.sstable.TableVerifier.TableReport.Damage;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -34,6 +39,7 @@ public final class TableVerifier {
     public static final int DAMAGES_MAX = 1_000;
 
     private static final int LONGEST_KEY_BYTES = 1 << 16;
+    private static final int IDENTITY_CHUNK_BYTES = 256 * 1024;
 
     private final TableFile file;
     private final List<Damage> damages = new ArrayList<>();
@@ -205,6 +211,60 @@ public final class TableVerifier {
     private void damaged(long offset, @Nullable String what) {
         if (damages.size() < DAMAGES_MAX) {
             damages.add(new Damage(offset, String.valueOf(what)));
+        }
+    }
+
+    /**
+     * A hash of all parts of a table behind its blocks: index, bloom filter, properties and footer. Tables of one
+     * number that differ in it are different; those that agree have the same keys, places of blocks and range of
+     * stamps, as only copies of one table do.
+     *
+     * @throws CorruptDataException if the footer is damaged
+     */
+    public static Hash128 identityOf(FileSystem files, Path path) throws IOException {
+        try (TableFile file = TableFile.open(files, path)) {
+            long from = Math.max(0, Math.min(file.blocksEnd(), file.sizeBytes()));
+            Hash128 hash = new Hash128(file.tableId(), file.sizeBytes());
+            byte[] chunk = new byte[IDENTITY_CHUNK_BYTES];
+            for (long position = from; position < file.sizeBytes(); position += IDENTITY_CHUNK_BYTES) {
+                int length = (int) Math.min(IDENTITY_CHUNK_BYTES, file.sizeBytes() - position);
+                file.read(position, chunk, length);
+                Hash128 next = Murmur3.hash128(chunk, 0, length);
+                ByteWriter chain = new ByteWriter(4 * Long.BYTES);
+                chain.putLong(hash.high())
+                        .putLong(hash.low())
+                        .putLong(next.high())
+                        .putLong(next.low());
+                hash = Murmur3.hash128(chain.array(), 0, chain.length());
+            }
+            return hash;
+        }
+    }
+
+    /**
+     * What a check of one SSTable found. Immutable.
+     *
+     * @param properties those that the file states; null if they cannot be read
+     * @param blocks data blocks that could be reached
+     * @param records records that are intact
+     * @param damages at most {@link TableVerifier#DAMAGES_MAX}
+     */
+    public record TableReport(@Nullable TableProperties properties, long blocks, long records, List<Damage> damages) {
+
+        public TableReport {
+            damages = List.copyOf(damages);
+        }
+
+        public boolean isIntact() {
+            return damages.isEmpty();
+        }
+
+        /** Something that is not as the format demands, and the offset in the file of the part that it is in. */
+        public record Damage(long offset, String what) {
+            @Override
+            public String toString() {
+                return "offset " + offset + ": " + what;
+            }
         }
     }
 }

@@ -10,6 +10,7 @@ import io.kvmesh.runtime.Invariants;
 import io.kvmesh.storage.record.RecordView;
 import io.kvmesh.storage.record.Varints;
 import io.kvmesh.storage.sstable.TableFormat.Footer;
+import io.kvmesh.storage.sstable.TableFormat.Origins;
 import io.kvmesh.storage.sstable.TableFormat.Section;
 import java.io.IOException;
 import java.util.Arrays;

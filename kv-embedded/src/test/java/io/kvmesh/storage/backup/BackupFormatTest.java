@@ -9,6 +9,7 @@ import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.model.Murmur3.Hash128;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.runtime.RandomSource;
+import io.kvmesh.storage.backup.BackupContents.BackupTable;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -3,7 +3,11 @@ package io.kvmesh.storage.compaction;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.kvmesh.storage.compaction.CompactionPick.Reason;
+import io.kvmesh.storage.compaction.CompactionPicker.CompactionOptions;
+import io.kvmesh.storage.compaction.CompactionPicker.CompactionPick;
+import io.kvmesh.storage.compaction.CompactionPicker.CompactionPick.Reason;
+import io.kvmesh.storage.compaction.CompactionPicker.PurgeLimits;
+import io.kvmesh.storage.compaction.CompactionPicker.TableFacts;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;

@@ -3,6 +3,10 @@ package io.kvmesh.storage.compaction;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.kvmesh.runtime.RandomSource;
+import io.kvmesh.storage.compaction.CompactionPicker.CompactionOptions;
+import io.kvmesh.storage.compaction.CompactionPicker.CompactionPick;
+import io.kvmesh.storage.compaction.CompactionPicker.PurgeLimits;
+import io.kvmesh.storage.compaction.CompactionPicker.TableFacts;
 import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.List;

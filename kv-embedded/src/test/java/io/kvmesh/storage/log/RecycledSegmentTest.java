@@ -12,6 +12,7 @@ import io.kvmesh.runtime.DiskFileSystem;
 import io.kvmesh.runtime.FileSystem;
 import io.kvmesh.storage.FaultyFileSystem;
 import io.kvmesh.storage.ManualScheduler;
+import io.kvmesh.storage.log.CommitLog.SpareSegments;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -3,6 +3,7 @@ package io.kvmesh.storage.memtable;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.kvmesh.storage.memtable.Leaves.LeafCopy;
 import org.junit.jupiter.api.Test;
 
 /** How a reader of a leaf learns whether what it read is good. */

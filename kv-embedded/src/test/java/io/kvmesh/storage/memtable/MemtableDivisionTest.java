@@ -7,6 +7,7 @@ import io.kvmesh.model.Key;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.Version;
 import io.kvmesh.runtime.RandomSource;
+import io.kvmesh.storage.memtable.Memtable.MemtableScan;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Collections;

@@ -8,6 +8,7 @@ import io.kvmesh.model.Key;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.Version;
 import io.kvmesh.runtime.RandomSource;
+import io.kvmesh.storage.sstable.BlockWalk.ScanStart;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;

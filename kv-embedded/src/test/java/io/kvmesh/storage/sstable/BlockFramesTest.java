@@ -8,6 +8,7 @@ import io.kvmesh.model.Key;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.runtime.RandomSource;
 import io.kvmesh.storage.record.RecordView;
+import io.kvmesh.storage.sstable.BlockCache.BlockFrames;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;

@@ -16,6 +16,8 @@ import io.kvmesh.model.NodeId;
 import io.kvmesh.model.Version;
 import io.kvmesh.runtime.RandomSource;
 import io.kvmesh.storage.record.RecordView;
+import io.kvmesh.storage.sstable.TableFormat.Origins;
+import io.kvmesh.storage.sstable.TableVerifier.TableReport;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;

@@ -13,6 +13,7 @@ import io.kvmesh.model.Version;
 import io.kvmesh.runtime.FileSystem.AppendFile;
 import io.kvmesh.runtime.RandomSource;
 import io.kvmesh.storage.record.ReleasedException;
+import io.kvmesh.storage.sstable.BlockWalk.ReadAhead;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
