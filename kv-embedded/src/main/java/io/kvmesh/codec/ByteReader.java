@@ -5,6 +5,7 @@ import java.lang.invoke.VarHandle;
 import java.nio.ByteOrder;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
+import java.util.zip.CRC32C;
 
 /**
  * Reads what {@link ByteWriter} wrote, checking every length against the bytes that are there before it allocates. Not
@@ -125,5 +126,12 @@ public final class ByteReader {
         if (count < 0 || count > end - position) {
             throw new MalformedBytesException("need " + count + " bytes, " + (end - position) + " are left");
         }
+    }
+
+    /** The CRC32C by which formats guard some bytes. */
+    public static int checksum(byte[] bytes, int offset, int length) {
+        CRC32C crc = new CRC32C();
+        crc.update(bytes, offset, length);
+        return (int) crc.getValue();
     }
 }

@@ -15,7 +15,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
-import java.util.zip.CRC32C;
 
 /**
  * The payloads of the gossip verbs and of PING, as {@code docs/formats/gossip.md} describes them. Stateless, safe for
@@ -110,7 +109,7 @@ public final class GossipCodec {
     }
 
     private static byte[] finish(ByteWriter writer) {
-        writer.setInt(1, checksum(writer.array(), HEADER_BYTES, writer.length() - HEADER_BYTES));
+        writer.setInt(1, ByteReader.checksum(writer.array(), HEADER_BYTES, writer.length() - HEADER_BYTES));
         return writer.toBytes();
     }
 
@@ -126,16 +125,10 @@ public final class GossipCodec {
         }
         int expected = payload.readInt();
         byte[] body = payload.readBytes(payload.remaining());
-        if (checksum(body, 0, body.length) != expected) {
+        if (ByteReader.checksum(body, 0, body.length) != expected) {
             throw new MalformedBytesException("the checksum of a gossip payload is wrong");
         }
         return new ByteReader(body);
-    }
-
-    private static int checksum(byte[] bytes, int offset, int length) {
-        CRC32C crc = new CRC32C();
-        crc.update(bytes, offset, length);
-        return (int) crc.getValue();
     }
 
     private static void putEntries(ByteWriter writer, List<DigestEntry> entries) {

@@ -11,7 +11,7 @@ import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
-import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.atomic.LongAdder;
 
 /**
  * The hints that are kept, within their bounds. Confined to the hint lane, but for {@link #kept()}.
@@ -53,7 +53,7 @@ final class HintBook {
                 .add(hint));
         byTarget.forEach(this::makeRoom);
         SortedMap<NodeId, Removed> replaced = store.add(hints);
-        counters.kept.addAndGet(hints.size());
+        counters.kept.add(hints.size());
         byTarget.forEach((target, added) -> {
             Kept before = keptFor(target);
             long oldestMicros = before.count() == 0 ? added.get(0).createdMicros() : before.oldestMicros();
@@ -71,7 +71,7 @@ final class HintBook {
     /** Removes hints for one target that are delivered. Some may have been dropped or replaced meanwhile. */
     void remove(NodeId target, List<Hint> delivered) {
         removeKept(target, delivered);
-        counters.replayed.addAndGet(delivered.size());
+        counters.replayed.add(delivered.size());
     }
 
     /** Removes the hints whose writes were made before a time. */
@@ -86,7 +86,7 @@ final class HintBook {
                     break;
                 }
                 removeKept(target, old);
-                counters.expired.addAndGet(old.size());
+                counters.expired.add(old.size());
             }
         }
     }
@@ -116,7 +116,7 @@ final class HintBook {
                 break;
             }
             removeKept(target, oldest);
-            counters.dropped.addAndGet(oldest.size());
+            counters.dropped.add(oldest.size());
         }
     }
 
@@ -170,14 +170,14 @@ final class HintBook {
     /** What became of hints since the start of this member. Safe for any thread. */
     static final class HintCounters {
         /** Hints that were written down. */
-        final AtomicLong kept = new AtomicLong();
+        final LongAdder kept = new LongAdder();
         /** Hints that their targets acknowledged. */
-        final AtomicLong replayed = new AtomicLong();
+        final LongAdder replayed = new LongAdder();
         /** Hints that grew too old, or were not made because their target had been away for too long. */
-        final AtomicLong expired = new AtomicLong();
+        final LongAdder expired = new LongAdder();
         /** Hints that had to go because there were too many for their target. */
-        final AtomicLong dropped = new AtomicLong();
+        final LongAdder dropped = new LongAdder();
         /** Hints that were never written down. */
-        final AtomicLong refused = new AtomicLong();
+        final LongAdder refused = new LongAdder();
     }
 }

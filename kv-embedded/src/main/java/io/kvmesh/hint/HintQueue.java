@@ -67,7 +67,7 @@ final class HintQueue {
             }
         }
         if (obstacle != null) {
-            counters.refused.incrementAndGet();
+            counters.refused.increment();
             listener.onNotKept(obstacle);
         }
     }
@@ -137,7 +137,7 @@ final class HintQueue {
     }
 
     private void refuse(List<Waiting> batch, String reason) {
-        counters.refused.addAndGet(batch.size());
+        counters.refused.add(batch.size());
         batch.forEach(entry -> entry.listener().onNotKept(reason));
     }
 

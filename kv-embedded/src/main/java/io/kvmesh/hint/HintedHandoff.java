@@ -19,6 +19,8 @@ import io.kvmesh.replica.HintMessages;
 import io.kvmesh.replica.HintMessages.HintRequest;
 import io.kvmesh.replica.Refusal;
 import io.kvmesh.replica.Replica;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
+import io.kvmesh.replica.Replies;
 import io.kvmesh.replica.Settler;
 import io.kvmesh.replica.Vote;
 import io.kvmesh.ring.Ring;
@@ -154,7 +156,7 @@ public final class HintedHandoff {
         }
         boolean inTime = isInTime(view.get(), target);
         if (!inTime) {
-            counters.expired.incrementAndGet();
+            counters.expired.increment();
         }
         return inTime;
     }
@@ -211,13 +213,13 @@ public final class HintedHandoff {
         MapDescriptor known = engine.map(asked.map());
         long stampMicros = asked.cell().version().timestampMicros();
         if (known == null) {
-            HintMessages.replyUnknownMap(request);
+            request.reply(Replies.status(request, ReplyStatus.UNKNOWN_MAP));
         } else if (!asked.isOf(known)) {
-            HintMessages.refuse(
+            Replies.refuse(
                     request, Refusal.SPEC_MISMATCH, "map '" + known.name() + "' exists with other keys or values");
         } else if (asked.vote().kind() == Vote.Kind.PLAIN && stamps.isTooFarAhead(stampMicros)) {
             // The target cannot refuse it later: it takes every hint, as others have the version by then.
-            HintMessages.refuse(
+            Replies.refuse(
                     request,
                     Refusal.CLOCK_AHEAD,
                     "the stamp of the hint lies " + stamps.aheadMicros(stampMicros) / 1_000
@@ -231,12 +233,12 @@ public final class HintedHandoff {
     private record ReplyToKeeping(InboundRequest request) implements HintListener {
         @Override
         public void onKept() {
-            HintMessages.replyKept(request);
+            request.reply(Replies.status(request, ReplyStatus.WRITTEN));
         }
 
         @Override
         public void onNotKept(String reason) {
-            HintMessages.refuse(request, Refusal.OTHER, reason);
+            Replies.refuse(request, Refusal.OTHER, reason);
         }
     }
 
@@ -264,7 +266,7 @@ public final class HintedHandoff {
         if (clock.wallMicros() - hint.createdMicros() < windowMicros) {
             queue.offer(hint, listener);
         } else {
-            counters.expired.incrementAndGet();
+            counters.expired.increment();
             listener.onNotKept("the write is older than hints are kept");
         }
     }
@@ -319,11 +321,11 @@ public final class HintedHandoff {
         }
         return new HintsInfo(
                 targets,
-                counters.kept.get(),
-                counters.replayed.get(),
-                counters.expired.get(),
-                counters.dropped.get(),
-                counters.refused.get());
+                counters.kept.sum(),
+                counters.replayed.sum(),
+                counters.expired.sum(),
+                counters.dropped.sum(),
+                counters.refused.sum());
     }
 
     /** What keeps hints from being kept. */

@@ -7,7 +7,6 @@ import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.KeyOrder;
 import java.util.Base64;
-import java.util.zip.CRC32C;
 
 /** A place in a map as a text, which docs/formats/scan-token.md describes. Stateless. */
 final class ScanToken {
@@ -21,7 +20,7 @@ final class ScanToken {
         byte[] userKey = key.userKey();
         ByteWriter token = new ByteWriter(HEAD_BYTES + userKey.length + CHECKSUM_BYTES);
         token.putByte(VERSION).putLong(state.id().value()).putBytes(userKey);
-        token.putInt(checksum(token.toBytes(), HEAD_BYTES + userKey.length));
+        token.putInt(ByteReader.checksum(token.toBytes(), 0, HEAD_BYTES + userKey.length));
         return Base64.getUrlEncoder().withoutPadding().encodeToString(token.toBytes());
     }
 
@@ -36,7 +35,7 @@ final class ScanToken {
             }
             long map = reader.readLong();
             byte[] userKey = reader.readBytes(keyBytes);
-            if (reader.readInt() != checksum(bytes, HEAD_BYTES + keyBytes)) {
+            if (reader.readInt() != ByteReader.checksum(bytes, 0, HEAD_BYTES + keyBytes)) {
                 throw new MalformedBytesException("its checksum is wrong");
             }
             if (map != state.id().value()) {
@@ -51,11 +50,5 @@ final class ScanToken {
                             + e.getMessage(),
                     e);
         }
-    }
-
-    private static int checksum(byte[] bytes, int length) {
-        CRC32C crc = new CRC32C();
-        crc.update(bytes, 0, length);
-        return (int) crc.getValue();
     }
 }

@@ -21,7 +21,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.SortedMap;
 import java.util.TreeMap;
-import java.util.zip.CRC32C;
 
 /**
  * States of the ring, and the messages about them, as {@code docs/formats/ring.md} describes them. Stateless, safe for
@@ -108,7 +107,7 @@ final class RingCodec {
     }
 
     static byte[] finish(ByteWriter writer) {
-        writer.setInt(1, checksum(writer.array(), HEADER_BYTES, writer.length() - HEADER_BYTES));
+        writer.setInt(1, ByteReader.checksum(writer.array(), HEADER_BYTES, writer.length() - HEADER_BYTES));
         return writer.toBytes();
     }
 
@@ -124,16 +123,10 @@ final class RingCodec {
         }
         int expected = payload.readInt();
         byte[] body = payload.readBytes(payload.remaining());
-        if (checksum(body, 0, body.length) != expected) {
+        if (ByteReader.checksum(body, 0, body.length) != expected) {
             throw new MalformedBytesException("the checksum of a state of the ring is wrong");
         }
         return new ByteReader(body);
-    }
-
-    private static int checksum(byte[] bytes, int offset, int length) {
-        CRC32C crc = new CRC32C();
-        crc.update(bytes, offset, length);
-        return (int) crc.getValue();
     }
 
     private static void putState(ByteWriter writer, RingState state) {

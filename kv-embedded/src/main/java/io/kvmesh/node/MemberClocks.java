@@ -5,11 +5,13 @@ import io.kvmesh.codec.ByteReader;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.HybridClock;
 import io.kvmesh.model.NodeId;
+import io.kvmesh.replica.PeerCall;
+import io.kvmesh.replica.Refusal;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.transport.Messenger;
-import io.kvmesh.transport.Messenger.ReplyHandler;
 import io.kvmesh.transport.Verb;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -134,11 +136,7 @@ final class MemberClocks {
             return;
         }
         long deadlineNanos = clock.monotonicNanos() + ANSWER_NANOS_MAX;
-        Question question = new Question(others.size());
-        question.correlation = messenger.begin(question, deadlineNanos);
-        for (NodeId other : others) {
-            messenger.send(other, messenger.newRequest(Verb.CLOCK, question.correlation, deadlineNanos, 0));
-        }
+        new PeerCall(messenger, deadlineNanos, new Question()).ask(others, Verb.CLOCK, 0, request -> {});
     }
 
     private void onTime(NodeId from, long wallMicros, long askedNanos, long nowNanos) {
@@ -174,42 +172,23 @@ final class MemberClocks {
     }
 
     /** Awaits the answers of one round. */
-    private final class Question implements ReplyHandler {
+    private final class Question implements PeerCall.Asker {
         private final long askedNanos = clock.monotonicNanos();
-        private int open;
-        private volatile long correlation;
 
-        Question(int asked) {
-            open = asked;
+        /** The answer is a bare stamp. */
+        @Override
+        public ReplyStatus readStatus(ByteReader answer) {
+            return ReplyStatus.VERSION;
         }
 
         @Override
-        public void onReply(NodeId from, ByteReader payload) {
-            onTime(from, payload.readLong(), askedNanos, clock.monotonicNanos());
-            onAnswered();
+        public void onAnswer(NodeId from, ReplyStatus status, ByteReader answer) {
+            onTime(from, answer.readLong(), askedNanos, clock.monotonicNanos());
         }
 
         @Override
-        public void onFailure(NodeId from, Failure failure) {
-            onAnswered();
-        }
-
-        @Override
-        public void onTick(long nowNanos) {
-            if (nowNanos - askedNanos >= ANSWER_NANOS_MAX) {
-                messenger.end(correlation);
-            }
-        }
-
-        private void onAnswered() {
-            boolean last;
-            synchronized (this) {
-                open--;
-                last = open == 0;
-            }
-            if (last) {
-                messenger.end(correlation);
-            }
+        public void onNone(NodeId from, @Nullable Refusal refusal, String reason) {
+            // The last reading stands until it is too old.
         }
     }
 

@@ -176,9 +176,8 @@ final class Briefing {
     private void offer(MapId map, Run run) {
         ByteWriter question =
                 MerkleMessages.request(MerkleKind.OFFER).putLong(map.value()).putByte(run.versions.size());
-        run.versions.forEach((key, version) -> question.putSizedBytes(key.bytes())
-                .putLong(version.timestampMicros())
-                .putLong(version.origin().value()));
+        run.versions.forEach(
+                (key, version) -> ReplicaMessages.putVersion(question.putSizedBytes(key.bytes()), version));
         List<Key> keys = List.copyOf(run.versions.keySet());
         List<Key> wanted = askWhich(question, keys.size()).stream()
                 .mapToObj(keys::get)

@@ -8,13 +8,10 @@ import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.replica.ReplicaMessages.KeyOfMap;
-import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
-import io.kvmesh.transport.InboundRequest;
 
 /** The payloads by which a member is asked to keep a hint, as docs/formats/hints.md states them. Stateless. */
 public final class HintMessages {
     private static final int TARGET_BYTES = 8;
-    private static final int SMALL_REPLY_BYTES = 32;
 
     private HintMessages() {}
 
@@ -42,27 +39,5 @@ public final class HintMessages {
         NodeId target = new NodeId(from.readLong());
         Cell cell = ReplicaMessages.readCell(from);
         return new HintRequest(target, key.map(), key.descriptorHash(), key.key(), cell, Vote.readFrom(from));
-    }
-
-    /** The hint is durable. */
-    public static void replyKept(InboundRequest request) {
-        reply(request, ReplyStatus.WRITTEN);
-    }
-
-    /** The map must be made known first. */
-    public static void replyUnknownMap(InboundRequest request) {
-        reply(request, ReplyStatus.UNKNOWN_MAP);
-    }
-
-    public static void refuse(InboundRequest request, Refusal refusal, String text) {
-        ByteWriter reply = request.newReply(SMALL_REPLY_BYTES + text.length());
-        ReplicaMessages.putRefusal(reply, refusal, text);
-        request.reply(reply);
-    }
-
-    private static void reply(InboundRequest request, ReplyStatus status) {
-        ByteWriter reply = request.newReply(SMALL_REPLY_BYTES);
-        ReplicaMessages.putStatus(reply, status);
-        request.reply(reply);
     }
 }

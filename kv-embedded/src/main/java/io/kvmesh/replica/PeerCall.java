@@ -87,6 +87,11 @@ public final class PeerCall implements ReplyHandler {
             onNone(from, Refusal.of(failure), reason);
         }
 
+        /** The first byte of an answer. An asker whose verb has no such byte says what the answers mean. */
+        default ReplyStatus readStatus(ByteReader answer) {
+            return ReplicaMessages.readStatus(answer);
+        }
+
         /** Called every few milliseconds until the call is over, and a last time when its time is. */
         default void onTick(long nowNanos) {}
     }
@@ -214,7 +219,7 @@ public final class PeerCall implements ReplyHandler {
     public void onReply(NodeId from, ByteReader payload) {
         boolean isTold = false;
         try {
-            ReplyStatus status = ReplicaMessages.readStatus(payload);
+            ReplyStatus status = asker.readStatus(payload);
             if (status == ReplyStatus.MAP_CREATED) {
                 askAgain(from);
             } else if (status == ReplyStatus.REFUSED) {

@@ -192,7 +192,7 @@ public final class ReplicaMessages {
         to.putLong(epoch.lineage()).putLong(epoch.number());
     }
 
-    static void putVersion(ByteWriter to, Version version) {
+    public static void putVersion(ByteWriter to, Version version) {
         to.putLong(version.timestampMicros()).putLong(version.origin().value());
     }
 

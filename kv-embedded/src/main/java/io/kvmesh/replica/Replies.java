@@ -15,7 +15,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** What a replica answers. Stateless. */
-final class Replies {
+public final class Replies {
     /** The room of a reply without a cell and without a text. */
     static final int SMALL_BYTES = 32;
 
@@ -23,7 +23,7 @@ final class Replies {
 
     private Replies() {}
 
-    static ByteWriter status(InboundRequest request, ReplyStatus status) {
+    public static ByteWriter status(InboundRequest request, ReplyStatus status) {
         ByteWriter reply = request.newReply(SMALL_BYTES);
         ReplicaMessages.putStatus(reply, status);
         return reply;
@@ -58,7 +58,7 @@ final class Replies {
         refuse(request, ReplicaService.refusalOf(reason), String.valueOf(reason.getMessage()));
     }
 
-    static void refuse(InboundRequest request, Refusal refusal, String text) {
+    public static void refuse(InboundRequest request, Refusal refusal, String text) {
         LOG.debug("refused a request of {}: {} {}", request.from(), refusal, text);
         ByteWriter reply = request.newReply(SMALL_BYTES + text.length());
         ReplicaMessages.putRefusal(reply, refusal, text);

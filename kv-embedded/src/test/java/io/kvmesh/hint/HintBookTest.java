@@ -36,7 +36,7 @@ class HintBookTest {
         assertThat(created(book.page(TARGET, Hint.NO_ID))).containsExactly(3L, 4L, 5L, 6L, 7L);
         assertThat(book.kept().get(TARGET)).isEqualTo(new Kept(5, 5 * HINT_BYTES, 3));
         assertThat(book.kept().get(OTHER)).isEqualTo(new Kept(1, HINT_BYTES, 1));
-        assertThat(counters.dropped.get()).isEqualTo(2);
+        assertThat(counters.dropped.sum()).isEqualTo(2);
         book.close();
     }
 
@@ -46,7 +46,7 @@ class HintBookTest {
         book.add(hints(TARGET, 3));
         book.add(List.of(hint(TARGET, 4)));
         assertThat(created(book.page(TARGET, Hint.NO_ID))).containsExactly(2L, 3L, 4L);
-        assertThat(counters.dropped.get()).isEqualTo(1);
+        assertThat(counters.dropped.sum()).isEqualTo(1);
         assertThat(book.bytes()).isEqualTo(3 * HINT_BYTES);
         book.close();
     }
@@ -59,7 +59,7 @@ class HintBookTest {
         book.expire(501);
         assertThat(book.kept().get(TARGET)).isEqualTo(new Kept(100, 100 * HINT_BYTES, 501));
         assertThat(book.kept()).doesNotContainKey(OTHER);
-        assertThat(counters.expired.get()).isEqualTo(502);
+        assertThat(counters.expired.sum()).isEqualTo(502);
         book.close();
     }
 

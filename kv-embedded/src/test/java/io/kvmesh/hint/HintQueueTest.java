@@ -62,7 +62,7 @@ class HintQueueTest {
         assertThat(book().kept().get(TARGET)).matches(kept -> kept.count() == 4);
         lane.runAll();
         assertThat(told).hasSize(6);
-        assertThat(counters.kept.get()).isEqualTo(6);
+        assertThat(counters.kept.sum()).isEqualTo(6);
     }
 
     @Test
@@ -81,7 +81,7 @@ class HintQueueTest {
             offer(hint(TARGET, i));
         }
         assertThat(told).containsExactly("not 11: more than 10 hints wait to be written down");
-        assertThat(counters.refused.get()).isEqualTo(1);
+        assertThat(counters.refused.sum()).isEqualTo(1);
     }
 
     @Test
@@ -114,7 +114,7 @@ class HintQueueTest {
         offer(hint(TARGET, 3));
         lane.runAll();
         assertThat(told).last().isEqualTo("kept 3");
-        assertThat(counters.refused.get()).isEqualTo(2);
+        assertThat(counters.refused.sum()).isEqualTo(2);
     }
 
     @Test

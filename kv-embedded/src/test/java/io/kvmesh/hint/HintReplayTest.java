@@ -69,7 +69,7 @@ class HintReplayTest {
         assertThat(created(network.sent)).containsExactly(1L, 2L, 3L, 4L, 5L, 6L, 7L);
         assertThat(network.recipients).allMatch(recipients -> recipients.equals(List.of(TARGET)));
         assertThat(book().kept()).isEmpty();
-        assertThat(counters.replayed.get()).isEqualTo(7);
+        assertThat(counters.replayed.sum()).isEqualTo(7);
         assertThat(replay.isIdle()).isTrue();
     }
 

@@ -11,7 +11,6 @@ import io.kvmesh.storage.backup.BackupContents.BackupTable;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.zip.CRC32C;
 
 /** The layout of a backup's own file, described in docs/formats/backup.md. Stateless. */
 final class BackupFormat {
@@ -36,7 +35,7 @@ final class BackupFormat {
             writer.putLong(table.tableId()).putLong(table.sizeBytes()).putInt(table.crc());
             writer.putLong(table.identity().high()).putLong(table.identity().low());
         }
-        writer.putInt(crc(writer.array(), writer.length()));
+        writer.putInt(ByteReader.checksum(writer.array(), 0, writer.length()));
         if (writer.length() > BYTES_MAX) {
             throw new StoreException("a backup of " + contents.tables().size() + " tables would have a file of "
                     + writer.length() + " bytes, of which " + BYTES_MAX + " are allowed");
@@ -54,7 +53,7 @@ final class BackupFormat {
         int checked = bytes.length - CRC_BYTES;
         if (checked < HEADER_BYTES
                 || new ByteReader(bytes).readLong() != MAGIC
-                || new ByteReader(bytes, checked, CRC_BYTES).readInt() != crc(bytes, checked)) {
+                || new ByteReader(bytes, checked, CRC_BYTES).readInt() != ByteReader.checksum(bytes, 0, checked)) {
             throw new CorruptDataException("the backup " + file + " is damaged, or no backup");
         }
         ByteReader reader = new ByteReader(bytes, Long.BYTES, checked - Long.BYTES);
@@ -89,11 +88,5 @@ final class BackupFormat {
                     new Hash128(reader.readLong(), reader.readLong())));
         }
         return new BackupContents(id, state, members, tables, copiedTables, copiedBytes);
-    }
-
-    private static int crc(byte[] bytes, int length) {
-        CRC32C crc = new CRC32C();
-        crc.update(bytes, 0, length);
-        return (int) crc.getValue();
     }
 }

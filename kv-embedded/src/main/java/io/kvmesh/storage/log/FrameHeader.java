@@ -1,5 +1,6 @@
 package io.kvmesh.storage.log;
 
+import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.model.MapId;
 import io.kvmesh.storage.record.Varints;
@@ -142,13 +143,13 @@ final class FrameHeader {
         if (LogFormat.getShort(checked, checkAt) != check(checked, POSITION_AT, checkAt)) {
             return false;
         }
-        LogFormat.setInt(checked, 0, isMark() ? 0 : LogFormat.crc(bytes, recordsAt, recordBytes));
-        return LogFormat.getInt(bytes, recordsAt - CRC_BYTES) == LogFormat.crc(checked, 0, checkAt + CHECK_BYTES);
+        LogFormat.setInt(checked, 0, isMark() ? 0 : ByteReader.checksum(bytes, recordsAt, recordBytes));
+        return LogFormat.getInt(bytes, recordsAt - CRC_BYTES) == ByteReader.checksum(checked, 0, checkAt + CHECK_BYTES);
     }
 
     /** The check of position and fields, which stand in an array in front of it. */
     static short check(byte[] bytes, int positionAt, int checkAt) {
-        return (short) LogFormat.crc(bytes, positionAt, checkAt - positionAt);
+        return (short) ByteReader.checksum(bytes, positionAt, checkAt - positionAt);
     }
 
     boolean isMark() {

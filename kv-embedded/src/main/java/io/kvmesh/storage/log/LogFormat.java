@@ -9,7 +9,6 @@ import java.lang.invoke.VarHandle;
 import java.nio.ByteOrder;
 import java.nio.file.Path;
 import java.util.Locale;
-import java.util.zip.CRC32C;
 import org.jspecify.annotations.Nullable;
 
 /** The layout of log segments, described in docs/formats/commitlog.md. Stateless. */
@@ -43,7 +42,8 @@ final class LogFormat {
             ByteWriter writer = new ByteWriter(SEGMENT_HEADER_BYTES);
             writer.putLong(MAGIC).putInt(version).putInt(segmentId).putInt(firstSegmentId);
             writer.putLong(node.value());
-            return writer.putInt(crc(writer.array(), 0, writer.length())).toBytes();
+            return writer.putInt(ByteReader.checksum(writer.array(), 0, writer.length()))
+                    .toBytes();
         }
 
         /** The header, or null if these bytes are none. */
@@ -56,7 +56,7 @@ final class LogFormat {
             int version = reader.readInt();
             SegmentHeader header =
                     new SegmentHeader(version, reader.readInt(), reader.readInt(), new NodeId(reader.readLong()));
-            if (magic != MAGIC || reader.readInt() != crc(bytes, 0, SEGMENT_HEADER_BYTES - 4)) {
+            if (magic != MAGIC || reader.readInt() != ByteReader.checksum(bytes, 0, SEGMENT_HEADER_BYTES - 4)) {
                 return null;
             }
             if (version != VERSION) {
@@ -88,12 +88,6 @@ final class LogFormat {
         } catch (NumberFormatException e) {
             return -1;
         }
-    }
-
-    static int crc(byte[] bytes, int offset, int length) {
-        CRC32C crc = new CRC32C();
-        crc.update(bytes, offset, length);
-        return (int) crc.getValue();
     }
 
     static int getInt(byte[] bytes, int offset) {

@@ -1,5 +1,6 @@
 package io.kvmesh.storage.log;
 
+import io.kvmesh.codec.ByteReader;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.MapId;
@@ -48,7 +49,7 @@ public final class LogFrame {
     public LogFrame encode(MapId recordMap, Key key, Cell cell) {
         begin(recordMap, LogRecord.bytesMax(key, cell));
         addFirst(key, cell);
-        recordsCrc = LogFormat.crc(bytes, RECORDS_AT, end - RECORDS_AT);
+        recordsCrc = ByteReader.checksum(bytes, RECORDS_AT, end - RECORDS_AT);
         return this;
     }
 
@@ -67,7 +68,7 @@ public final class LogFrame {
             end = LogRecord.putNext(next.key(), next.cell(), node, lastStampMicros, bytes, end);
             lastStampMicros = next.cell().version().timestampMicros();
         }
-        recordsCrc = LogFormat.crc(bytes, RECORDS_AT, end - RECORDS_AT);
+        recordsCrc = ByteReader.checksum(bytes, RECORDS_AT, end - RECORDS_AT);
         return this;
     }
 
@@ -155,7 +156,7 @@ public final class LogFrame {
         LogFormat.setLong(bytes, seedAt + FrameHeader.POSITION_AT, position);
         LogFormat.setShort(bytes, checkAt, FrameHeader.check(bytes, seedAt + FrameHeader.POSITION_AT, checkAt));
         int crcAt = checkAt + FrameHeader.CHECK_BYTES;
-        LogFormat.setInt(bytes, crcAt, LogFormat.crc(bytes, seedAt, crcAt - seedAt));
+        LogFormat.setInt(bytes, crcAt, ByteReader.checksum(bytes, seedAt, crcAt - seedAt));
         return crcAt + FrameHeader.CRC_BYTES;
     }
 
