@@ -109,7 +109,7 @@ final class Containers {
         return new Container(type, code, new CollectionSerializer(graph, (elements, order) -> build.from(elements)));
     }
 
-    private static Container map(Graph graph, Class<?> type, int code, MapSerializer.Factory factory) {
+    private static Container map(Graph graph, Class<?> type, int code, MapSerializer.EmptyMap factory) {
         return new Container(type, code, new MapSerializer(graph, factory, map -> map));
     }
 
@@ -181,15 +181,15 @@ final class Containers {
     /** Maps: the order of sorted ones, a count, then key and value of each entry. Not safe for several threads. */
     private static final class MapSerializer extends Serializer<Map<?, ?>> {
         /** Makes the empty map that entries are put into. */
-        interface Factory {
+        interface EmptyMap {
             Map<Object, Object> create(@Nullable Comparator<Object> order);
         }
 
         private final Graph graph;
-        private final Factory factory;
+        private final EmptyMap factory;
         private final UnaryOperator<Map<Object, Object>> finisher;
 
-        MapSerializer(Graph graph, Factory factory, UnaryOperator<Map<Object, Object>> finisher) {
+        MapSerializer(Graph graph, EmptyMap factory, UnaryOperator<Map<Object, Object>> finisher) {
             this.graph = graph;
             this.factory = factory;
             this.finisher = finisher;

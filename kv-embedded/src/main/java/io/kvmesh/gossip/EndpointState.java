@@ -313,7 +313,11 @@ public final class EndpointState {
                     .toBytes();
         }
 
-        /** @throws io.kvmesh.codec.MalformedBytesException if that is no note */
+        /**
+         * Reads a note.
+         *
+         * @throws io.kvmesh.codec.MalformedBytesException if that is no note
+         */
         public static RingNote decode(byte[] bytes) {
             ByteReader reader = new ByteReader(bytes);
             return new RingNote(

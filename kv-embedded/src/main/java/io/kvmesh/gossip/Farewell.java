@@ -40,7 +40,7 @@ public final class Farewell {
         this.deadlineNanos = seams.clock().monotonicNanos() + PATIENCE_NANOS;
     }
 
-    /** @param members with their states, this member included */
+    /** Says goodbye to these members, among which this one may be. */
     public void begin(SortedMap<NodeId, MemberState> members) {
         for (Map.Entry<NodeId, MemberState> member : members.entrySet()) {
             NodeId node = member.getKey();

@@ -342,11 +342,6 @@ public final class LogRecovery {
             return LogPosition.of(segmentId, record.endOffset());
         }
 
-        /** The greatest synced position that any intact frame at or behind the present place promises, or 0. */
-        long syncedPositionMax() {
-            return header.syncedPositionMax(offset);
-        }
-
         /** The greatest synced position that any intact frame at or behind an offset promises, or 0. */
         static long syncedPositionMax(int segmentId, byte[] bytes, int from) {
             return new FrameHeader(segmentId, bytes).syncedPositionMax(Math.max(from, LogFormat.SEGMENT_HEADER_BYTES));

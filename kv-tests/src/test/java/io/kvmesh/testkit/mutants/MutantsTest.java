@@ -115,4 +115,16 @@ class MutantsTest {
                 ? here
                 : here.resolve("..").normalize();
     }
+
+    @Tag("long")
+    @Test
+    void everyPlantedBugCompiles(@TempDir Path classes) throws IOException {
+        for (Path directory :
+                List.of(Mutants.directory(ROOT), Mutants.directory(ROOT).resolve(Mutants.UNSEEN))) {
+            for (Mutant mutant : MutantFile.readAll(directory)) {
+                PatchedClasses.compile(mutant, ROOT, classes);
+            }
+        }
+        assertThat(classes).isNotEmptyDirectory();
+    }
 }
