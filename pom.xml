@@ -179,8 +179,10 @@
             <parameters>true</parameters>
             <showWarnings>true</showWarnings>
             <fork>false</fork>
+            <!-- Tests run on the class path, but for ModulePathTest. -->
+            <useModulePath>false</useModulePath>
             <compilerArgs>
-              <arg>-Xlint:all,-processing,-classfile,-options,-serial</arg>
+              <arg>-Xlint:all,-processing,-classfile,-options,-serial,-requires-automatic,-exports,-missing-explicit-ctor</arg>
               <arg>-Werror</arg>
             </compilerArgs>
             <proc>none</proc>
@@ -193,6 +195,7 @@
           <configuration>
             <!-- Two for the processors, and one more since tests with real members mostly wait for them. -->
             <forkCount>3</forkCount>
+            <useModulePath>false</useModulePath>
             <trimStackTrace>false</trimStackTrace>
             <redirectTestOutputToFile>true</redirectTestOutputToFile>
             <systemPropertyVariables>

@@ -89,14 +89,42 @@
     <plugins>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
-        <artifactId>maven-jar-plugin</artifactId>
+        <artifactId>maven-source-plugin</artifactId>
+        <version>3.3.1</version>
+        <executions>
+          <execution>
+            <goals>
+              <goal>jar-no-fork</goal>
+            </goals>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
+        <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-javadoc-plugin</artifactId>
+        <version>3.11.2</version>
         <configuration>
-          <archive>
-            <manifestEntries>
-              <Automatic-Module-Name>io.kvmesh</Automatic-Module-Name>
-            </manifestEntries>
-          </archive>
+          <!-- Only the public API, although the module exports more. -->
+          <legacyMode>true</legacyMode>
+          <sourceFileIncludes>
+            <include>io/kvmesh/*.java</include>
+            <include>io/kvmesh/api/*.java</include>
+          </sourceFileIncludes>
+          <disableSourcepathUsage>true</disableSourcepathUsage>
+          <!-- The last class path counts: the API needs the compiled classes and the annotations. -->
+          <additionalOptions>-classpath "${project.build.outputDirectory}${path.separator}${settings.localRepository}/org/jspecify/jspecify/${jspecify.version}/jspecify-${jspecify.version}.jar"</additionalOptions>
+          <detectJavaApiLink>false</detectJavaApiLink>
+          <doclint>all,-missing</doclint>
+          <bottom>Apache License 2.0</bottom>
+          <quiet>true</quiet>
         </configuration>
+        <executions>
+          <execution>
+            <goals>
+              <goal>jar</goal>
+            </goals>
+          </execution>
+        </executions>
       </plugin>
     </plugins>
   </build>

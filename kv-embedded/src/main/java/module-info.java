@@ -1,0 +1,33 @@
+/** A durable, replicated map inside an application. Open the packages of your key and value types to this module. */
+module io.kvmesh {
+    requires com.esotericsoftware.kryo.kryo5;
+    requires com.github.benmanes.caffeine;
+    requires java.sql;
+    requires jdk.management;
+    requires org.jgroups;
+    requires org.lz4.java;
+    requires org.slf4j;
+    requires org.xerial.sqlitejdbc;
+    requires static com.github.luben.zstd_jni;
+    requires transitive org.jspecify;
+
+    exports io.kvmesh;
+    exports io.kvmesh.api;
+
+    // No API. The test kit uses these from the class path, which a qualified export cannot name.
+    exports io.kvmesh.codec;
+    exports io.kvmesh.gossip;
+    exports io.kvmesh.membership;
+    exports io.kvmesh.metadata;
+    exports io.kvmesh.model;
+    exports io.kvmesh.node;
+    exports io.kvmesh.ring;
+    exports io.kvmesh.runtime;
+    exports io.kvmesh.storage;
+    exports io.kvmesh.storage.backup;
+    exports io.kvmesh.storage.check;
+    exports io.kvmesh.storage.record;
+    exports io.kvmesh.storage.sstable;
+    exports io.kvmesh.transport;
+    exports io.kvmesh.transport.jgroups;
+}
