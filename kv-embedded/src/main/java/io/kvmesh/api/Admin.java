@@ -203,7 +203,7 @@ public interface Admin {
      * time. When this returns, the backup survives a loss of power of the repository's disk; one that was interrupted
      * is not listed, harms no other one, and is cleared away by the next.
      *
-     * <p>A backup of a mesh is one of each member. These are not of one moment: see docs/backup.md.
+     * <p>A backup of a mesh is one of each member. These are not of one moment: see docs/operating.md.
      *
      * @param repository a directory for backups, which is created if it is missing
      * @throws IllegalArgumentException if the repository lies in the store's own directory

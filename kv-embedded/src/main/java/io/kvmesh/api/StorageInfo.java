@@ -7,6 +7,18 @@ import java.util.Optional;
  * What this member's storage engine holds, and what its work took. Immutable; taken at one moment, roughly. Counts and
  * sums are those since the store was opened, of all maps together; a quotient whose divisor is 0 is 0.
  *
+ * <p>Taking it looks at every SSTable and every cached block, so once in some seconds is often enough. A healthy engine
+ * shows:
+ *
+ * <ul>
+ *   <li>few SSTables on level 0, and about one SSTable and one block searched for each key that is not in a memtable;
+ *   <li>memtables up to {@link KvSettings#memtableBytes}, and more only while the disk falls behind;
+ *   <li>a cache hit ratio near 1 where the working set fits; hits are not exact when threads read one block at once;
+ *   <li>1.25 bytes of bloom filter for each record, at ten bits;
+ *   <li>no stalled writes: stalls mean that the disk or the merges are too slow for the writers;
+ *   <li>no failed or blocked merges, and pending bytes that do not grow for hours.
+ * </ul>
+ *
  * @param disk what is on the disk
  * @param memory what the engine holds in memory
  * @param reads what looking up keys took
@@ -57,7 +69,8 @@ public record StorageInfo(Disk disk, Memory memory, Reads reads, Writes writes, 
 
         /**
          * How many bytes SSTables take for each byte that a read would find, at most: 1 when everything is merged.
-         * Where keys are written once and never again, the truth is nearer to 1 than this.
+         * Where keys are written once and never again, the truth is nearer to 1 than this. Leveled compaction keeps it
+         * lower than size-tiered.
          */
         public double spaceAmplificationMax() {
             return quotient(sstableBytes, Math.max(liveBytesMin, 1));
@@ -97,7 +110,7 @@ public record StorageInfo(Disk disk, Memory memory, Reads reads, Writes writes, 
 
         /**
          * Of the bloom filters asked for a key that their SSTable does not have, the share that let it pass: 0.008 at
-         * ten bits for a key.
+         * ten bits for a key, 0.022 at eight, 0.15 at four. It is measured, not computed.
          */
         public double bloomFalsePositiveRate() {
             long absent = bloomCheckCount - sstableSearchCount + bloomFalsePositiveCount;

@@ -1,8 +1,8 @@
 package io.kvmesh.api;
 
 /**
- * Too few replicas acknowledged a write in time, or the thread was interrupted meanwhile. It may have been applied;
- * writing again is safe.
+ * Too few replicas acknowledged a write in time, or the thread was interrupted meanwhile. The write may have been
+ * applied. Repeating a {@code set} or {@code delete} is safe; a repeated increment may count twice.
  */
 public final class WriteTimeoutException extends KvException {
     private static final long serialVersionUID = 1L;

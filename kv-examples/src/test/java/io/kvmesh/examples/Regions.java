@@ -9,8 +9,7 @@ import java.util.regex.Pattern;
 
 /** Finds parts of sources that documents show: from a comment that names the region to one that ends it. Stateless. */
 public final class Regions {
-    private static final Pattern REGION =
-            Pattern.compile("(?s)// (readme|docs): (\\w+)\\n(.*?)\\n *// (?:readme|docs): end");
+    private static final Pattern REGION = Pattern.compile("(?s)// docs: (\\w+)\\n(.*?)\\n *// docs: end");
 
     private Regions() {}
 
@@ -18,8 +17,8 @@ public final class Regions {
     public static String of(Path source, String name) throws IOException {
         Matcher regions = REGION.matcher(Files.readString(source));
         while (regions.find()) {
-            if (regions.group(2).equals(name)) {
-                List<String> lines = regions.group(3).lines().toList();
+            if (regions.group(1).equals(name)) {
+                List<String> lines = regions.group(2).lines().toList();
                 int indent = lines.get(0).length() - lines.get(0).stripLeading().length();
                 return String.join(
                         "\n",

@@ -9,7 +9,7 @@ public final class Hello {
     private Hello() {}
 
     public static void main(String[] args) {
-        // readme: hello
+        // docs: hello
         try (KvStore store = KvStore.builder()
                 .directory(Path.of("target/hello"))
                 .register(User.class)
@@ -18,6 +18,6 @@ public final class Hello {
             users.merge("ada", new User("Ada", "London", 1), (ada, first) -> ada.again());
             System.out.println(users.get("ada"));
         }
-        // readme: end
+        // docs: end
     }
 }

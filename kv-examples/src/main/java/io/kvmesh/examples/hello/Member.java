@@ -9,7 +9,7 @@ final class Member {
 
     /** Opens the member that listens on a port; the others are found at the seeds, {@code host:port} each. */
     static KvStore open(Path directory, int port, String... seeds) {
-        // readme: member
+        // docs: member
         KvStore store = KvStore.builder()
                 .directory(directory)
                 .register(User.class)
@@ -18,7 +18,7 @@ final class Member {
                 .seeds(seeds) // "127.0.0.1:7801", "127.0.0.1:7802", "127.0.0.1:7803"
                 .expectMembers(3)
                 .open();
-        // readme: end
+        // docs: end
         return store;
     }
 }

@@ -1,0 +1,144 @@
+package io.kvmesh.examples;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.io.ByteArrayInputStream;
+import java.io.ByteArrayOutputStream;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Locale;
+import java.util.regex.MatchResult;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import javax.tools.ToolProvider;
+import javax.xml.parsers.DocumentBuilderFactory;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
+
+/** The code of the manual runs or compiles, its commands exist, and its links lead somewhere. */
+class ManualTest {
+    private static final Path ROOT = Path.of("..");
+    private static final Pattern BLOCK = Pattern.compile("(?ms)^```(\\w*)\n(.*?)\n```$");
+
+    /** What a fragment may use without declaring it. */
+    private static final String AROUND_FRAGMENT = """
+            import io.kvmesh.*;
+            import io.kvmesh.api.*;
+            import java.nio.file.*;
+            import java.time.*;
+            import java.util.*;
+            class Fragment {
+                KvStore store;
+                KvMap<String, String> map;
+                Path directory;
+                javax.net.ssl.SSLContext context;
+                void run() {
+            """;
+
+    static List<Path> pages() throws IOException {
+        try (Stream<Path> top = Files.list(ROOT);
+                Stream<Path> docs = Files.walk(ROOT.resolve("docs"))) {
+            return Stream.concat(top, docs)
+                    .filter(path -> path.toString().endsWith(".md"))
+                    .sorted()
+                    .toList();
+        }
+    }
+
+    @ParameterizedTest
+    @MethodSource("pages")
+    void codeIsARegionOfATestedSourceOrCompiles(Path page, @TempDir Path directory) throws Exception {
+        for (MatchResult block : BLOCK.matcher(Files.readString(page)).results().toList()) {
+            String code = block.group(2);
+            switch (block.group(1)) {
+                case "java" ->
+                    assertThat(regions().contains(code) ? "" : errorsOf(code, directory))
+                            .as(code)
+                            .isEmpty();
+                case "xml" -> checkDependencies(code);
+                case "sh" -> checkCommands(code);
+                default ->
+                    assertThat(code).as("a block without a language is output").doesNotContain(");\n", "mvn ");
+            }
+        }
+    }
+
+    @Test
+    void codeThatCallsAMissingMethodIsFound(@TempDir Path directory) throws IOException {
+        assertThat(errorsOf("map.fetch(\"key\");", directory)).contains("fetch");
+    }
+
+    @ParameterizedTest
+    @MethodSource("pages")
+    void linksLeadToAFileAndItsHeading(Path page) throws IOException {
+        for (String link : found("\\]\\((?!https://)([^)]+)\\)", Files.readString(page))) {
+            String[] parts = link.split("#", 2);
+            Path target = parts[0].isEmpty() ? page : page.resolveSibling(parts[0]);
+            assertThat(target).as(link).isRegularFile();
+            if (parts.length == 2) {
+                assertThat(found("(?m)^#+ (.*)", Files.readString(target)))
+                        .map(heading -> heading.toLowerCase(Locale.ROOT)
+                                .replaceAll("[^\\w -]", "")
+                                .replace(' ', '-'))
+                        .as(link)
+                        .contains(parts[1]);
+            }
+        }
+    }
+
+    private static List<String> regions() throws IOException {
+        Path hello = Path.of("src/main/java/io/kvmesh/examples/hello");
+        Path counter = Path.of("src/test/java/io/kvmesh/examples/counter/CounterTest.java");
+        String user = Files.readString(hello.resolve("User.java"));
+        return List.of(
+                user.substring(user.indexOf("record User")) + "\n" + Regions.of(hello.resolve("Hello.java"), "hello"),
+                Regions.of(hello.resolve("Shop.java"), "shop"),
+                Regions.of(hello.resolve("Member.java"), "member"),
+                Regions.of(counter, "kvsim"),
+                Regions.of(counter, "visit"),
+                Regions.of(counter, "kvcluster"));
+    }
+
+    private static String errorsOf(String code, Path directory) throws IOException {
+        List<String> classes = found("(?m)^public class (\\w+)", code);
+        Path source = classes.isEmpty()
+                ? Files.writeString(directory.resolve("Fragment.java"), AROUND_FRAGMENT + code + "\n}}")
+                : Files.writeString(directory.resolve(classes.get(0) + ".java"), code);
+        ByteArrayOutputStream errors = new ByteArrayOutputStream();
+        ToolProvider.getSystemJavaCompiler()
+                .run(null, null, errors, "-proc:none", "-cp", System.getProperty("java.class.path"), source.toString());
+        return errors.toString(StandardCharsets.UTF_8);
+    }
+
+    private static void checkDependencies(String xml) throws Exception {
+        DocumentBuilderFactory.newInstance()
+                .newDocumentBuilder()
+                .parse(new ByteArrayInputStream(xml.getBytes(StandardCharsets.UTF_8)));
+        String ownVersion = "<artifactId>kv-\\w+</artifactId>\\s*<version>(.*?)<";
+        assertThat(found(ownVersion, xml))
+                .containsOnly(found(ownVersion, Files.readString(ROOT.resolve("pom.xml")))
+                        .get(0));
+    }
+
+    private static void checkCommands(String commands) throws ClassNotFoundException {
+        for (String program : found("(?m)^(\\S+/\\S+)", commands)) {
+            assertThat(ROOT.resolve(program)).isExecutable();
+        }
+        for (String main : found("mainClass=(\\S+)", commands)) {
+            assertThat(Class.forName(main)).hasPublicMethods("main");
+        }
+    }
+
+    private static List<String> found(String pattern, String text) {
+        return Pattern.compile(pattern)
+                .matcher(text)
+                .results()
+                .map(match -> match.group(1))
+                .toList();
+    }
+}
