@@ -400,12 +400,14 @@
       </build>
     </profile>
     <profile>
-      <!-- Engines of others for the benchmark of the storage engine. The default build neither builds nor loads them. -->
+      <!-- Engines and data grids of others for the benchmarks. The default build neither builds nor loads them. -->
       <id>peers</id>
       <modules>
         <module>kv-tests/peers/rocksdb</module>
         <module>kv-tests/peers/h2-mvstore</module>
         <module>kv-tests/peers/lmdb</module>
+        <module>kv-tests/peers/hazelcast</module>
+        <module>kv-tests/peers/infinispan</module>
       </modules>
     </profile>
   </profiles>

@@ -34,7 +34,7 @@ class BenchSmokeTest {
         assertThat(Words.number(result, "wrong")).isZero();
         // On a machine that is busy with other work a call may time out, which is an error and not a wrong value.
         assertThat(Words.number(result, "errors") * 100).isLessThan(Words.number(result, "operations"));
-        assertThat(Files.readAllLines(csv)).hasSize(10).allMatch(line -> line.split(",", -1).length == 22);
+        assertThat(Files.readAllLines(csv)).hasSize(10).allMatch(line -> line.split(",", -1).length == 23);
         assertThat(output)
                 .containsPattern("a scan held [0-9.]+ MB")
                 .containsPattern("cleared 3000 records in [0-9.]+ s")
@@ -51,6 +51,17 @@ class BenchSmokeTest {
         assertThat(Words.number(result, "wrong") + Words.number(result, "errors"))
                 .isZero();
         assertThat(output).containsPattern("RATIO threads=3 merge/put=[0-9.]+");
+    }
+
+    @Tag("long")
+    @Test
+    void systemsTakeTurnsAtTheWorkloadsOfYcsbByATimetable() throws IOException {
+        String output = run("--system", "kvmesh-leases,kvmesh-one", "--mix", "a,b,c,d,e,f,swap", "--rate", "300");
+
+        Map<String, String> result = Words.parse(output.substring(output.lastIndexOf("RESULT")));
+        assertThat(Words.number(result, "points")).isEqualTo(14);
+        assertThat(Words.number(result, "operations")).isBetween(14L, 14L * 310);
+        assertThat(output).contains("RATIO mix=f threads=3 kvmesh-leases/kvmesh-one=");
     }
 
     private String run(String... more) throws IOException {

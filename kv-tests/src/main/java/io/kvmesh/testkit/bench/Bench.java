@@ -11,8 +11,9 @@ public final class Bench {
     static final int EXIT_USAGE = 2;
 
     private static final String USAGE = """
-            usage: bench cluster|open|storage [options]
+            usage: bench cluster|lone|open|storage [options]
               cluster   a mesh of three members under load
+              lone      a store that is alone, as a map, beside stores of others
               open      how long a fresh JVM takes to open a store
               storage   the storage engine alone, beside engines of others
               --help    after either: its options
@@ -38,6 +39,7 @@ public final class Bench {
             List<String> rest = arguments.subList(1, arguments.size());
             return switch (arguments.get(0)) {
                 case "cluster" -> new ClusterBench(ClusterOptions.parse(rest), System.out).run();
+                case "lone" -> new ClusterBench(ClusterOptions.parseLone(rest), System.out).run();
                 case "open" -> new OpenBench(OpenOptions.parse(rest), System.out).run();
                 case "storage" -> new StorageBench(StorageOptions.parse(rest), System.out).run();
                 default -> throw new UsageException("unknown command '" + arguments.get(0) + "'");
@@ -55,7 +57,7 @@ public final class Bench {
     private static String usageOf(List<String> arguments) {
         String command = arguments.isEmpty() ? "" : arguments.get(0);
         return switch (command) {
-            case "cluster" -> ClusterOptions.USAGE;
+            case "cluster", "lone" -> ClusterOptions.USAGE;
             case "open" -> OpenOptions.USAGE;
             case "storage" -> StorageOptions.USAGE;
             default -> USAGE;

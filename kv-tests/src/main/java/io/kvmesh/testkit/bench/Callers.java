@@ -2,13 +2,14 @@ package io.kvmesh.testkit.bench;
 
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.IntFunction;
 
 /**
- * Runs threads that call as fast as they can: first unmeasured, then for a window in which latencies, CPU time and
- * collector pauses are counted. Stateless.
+ * Runs threads that call as fast as they can, or by a timetable: first unmeasured, then for a window in which
+ * latencies, CPU time and collector pauses are counted. Stateless.
  */
 final class Callers {
     private static final long HANGING_MAX_SECONDS = 60;
@@ -26,8 +27,14 @@ final class Callers {
      * When the processes of a mesh start together, warm up and measure.
      *
      * @param startMillis wall time, so that all processes mean the same moment
+     * @param intervalNanos between the times at which the calls of one caller are due; 0 if each follows the last at
+     *     once
      */
-    record Window(long startMillis, long warmUpMillis, long measureMillis) {}
+    record Window(long startMillis, long warmUpMillis, long measureMillis, long intervalNanos) {
+        Window(long startMillis, long warmUpMillis, long measureMillis) {
+            this(startMillis, warmUpMillis, measureMillis, 0);
+        }
+    }
 
     /** Runs that many callers and returns what they did in the window, with what this process used meanwhile. */
     static PointSample run(int count, IntFunction<Caller> factory, Window window) throws InterruptedException {
@@ -35,18 +42,30 @@ final class Callers {
         long startNanos = System.nanoTime() + delayNanos;
         long measureNanos = startNanos + TimeUnit.MILLISECONDS.toNanos(window.warmUpMillis);
         long endNanos = measureNanos + TimeUnit.MILLISECONDS.toNanos(window.measureMillis);
+        // A thread that has ended does not tell what it allocated.
+        Semaphore counted = new Semaphore(0);
         List<CallerThread> threads = new ArrayList<>();
         for (int i = 0; i < count; i++) {
-            threads.add(new CallerThread(factory.apply(i), i, startNanos, measureNanos, endNanos));
+            threads.add(new CallerThread(
+                    factory.apply(i),
+                    i,
+                    startNanos + window.intervalNanos * i / count,
+                    measureNanos,
+                    endNanos,
+                    window.intervalNanos,
+                    counted));
         }
         threads.forEach(Thread::start);
         parkUntil(measureNanos);
         ResourceUse before = ResourceUse.now();
+        long allocatedBefore = ResourceUse.allocatedBytes();
         long windowStartNanos = System.nanoTime();
         parkUntil(endNanos);
         ResourceUse used = ResourceUse.now().since(before);
         long windowNanos = System.nanoTime() - windowStartNanos;
         PointSample total = new PointSample();
+        total.allocatedBytes = Math.max(0, ResourceUse.allocatedBytes() - allocatedBefore);
+        counted.release(count);
         for (CallerThread thread : threads) {
             thread.join(TimeUnit.SECONDS.toMillis(HANGING_MAX_SECONDS));
             if (thread.isAlive()) {
@@ -76,27 +95,43 @@ final class Callers {
         private final long startNanos;
         private final long measureNanos;
         private final long endNanos;
+        private final long intervalNanos;
+        private final Semaphore counted;
         private final PointSample sample = new PointSample();
 
-        CallerThread(Caller caller, int number, long startNanos, long measureNanos, long endNanos) {
+        CallerThread(
+                Caller caller,
+                int number,
+                long startNanos,
+                long measureNanos,
+                long endNanos,
+                long intervalNanos,
+                Semaphore counted) {
             super("caller-" + number);
             setDaemon(true);
             this.caller = caller;
             this.startNanos = startNanos;
             this.measureNanos = measureNanos;
             this.endNanos = endNanos;
+            this.intervalNanos = intervalNanos;
+            this.counted = counted;
         }
 
         @Override
         public void run() {
             parkUntil(startNanos);
             PointSample warmUp = new PointSample();
-            while (System.nanoTime() - measureNanos < 0) {
-                caller.call(warmUp);
+            long dueNanos = startNanos;
+            for (long now = System.nanoTime(); now - endNanos < 0; now = System.nanoTime()) {
+                PointSample into = now - measureNanos < 0 ? warmUp : sample;
+                if (intervalNanos > 0) {
+                    parkUntil(dueNanos);
+                    into.lateNanos = System.nanoTime() - dueNanos;
+                    dueNanos += intervalNanos;
+                }
+                caller.call(into);
             }
-            while (System.nanoTime() - endNanos < 0) {
-                caller.call(sample);
-            }
+            counted.acquireUninterruptibly();
             // A wrong value or an error is one whenever it happens; only the durations belong to the window.
             sample.mergeFaults(warmUp);
         }

@@ -40,7 +40,7 @@ final class ChangeCallers {
 
         @Override
         public void call(PointSample sample) {
-            long start = System.nanoTime();
+            long start = sample.begin();
             try {
                 long count = map.merge(key, 1L, Long::sum);
                 sample.writes.record(System.nanoTime() - start);
@@ -74,7 +74,7 @@ final class ChangeCallers {
         public void call(PointSample sample) {
             int key = turn++ % KEYS;
             long before = values[key];
-            long start = System.nanoTime();
+            long start = sample.begin();
             try {
                 Long told = mix == Mix.MERGE ? map.merge(keys[key], 1L, Long::sum) : map.put(keys[key], before + 1);
                 sample.writes.record(System.nanoTime() - start);
@@ -104,7 +104,7 @@ final class ChangeCallers {
         @Override
         public void call(PointSample sample) {
             String key = prefix + number++;
-            long start = System.nanoTime();
+            long start = sample.begin();
             try {
                 Long present = map.putIfAbsent(key, number);
                 sample.writes.record(System.nanoTime() - start);

@@ -52,6 +52,7 @@ public final class ChildJvm implements AutoCloseable {
     private final Path errorFile;
     private final Consumer<String> onOther;
     private final Thread reader;
+    private final long pollNanos;
     private final LinkedBlockingQueue<String> answers = new LinkedBlockingQueue<>(ANSWERS_MAX);
     private final ArrayDeque<String> keptLines = new ArrayDeque<>();
     private final List<String> logLines = new ArrayList<>();
@@ -59,6 +60,7 @@ public final class ChildJvm implements AutoCloseable {
     private ChildJvm(Builder settings) throws IOException {
         name = settings.name;
         onOther = settings.onOther;
+        pollNanos = settings.pollNanos;
         outputFile = Files.createTempFile("kvmesh-" + name + "-", ".out");
         errorFile = Files.createTempFile("kvmesh-" + name + "-", ".err");
         process = new ProcessBuilder(settings.command())
@@ -244,7 +246,7 @@ public final class ChildJvm implements AutoCloseable {
                 if (count > 0) {
                     lines.accept(buffer.array(), count);
                 } else if (alive) {
-                    LockSupport.parkNanos(POLL_NANOS);
+                    LockSupport.parkNanos(pollNanos);
                 }
                 more = alive || count > 0;
             }
@@ -316,6 +318,7 @@ public final class ChildJvm implements AutoCloseable {
         private final List<String> arguments = new ArrayList<>();
         private Path javaHome = Path.of(System.getProperty("java.home"));
         private Consumer<String> onOther = line -> {};
+        private long pollNanos = POLL_NANOS;
         private String classPath = System.getProperty("java.class.path");
 
         private Builder(String name, Class<?> main) {
@@ -356,6 +359,12 @@ public final class ChildJvm implements AutoCloseable {
             classPath = Stream.of(classPath.split(File.pathSeparator, -1))
                     .filter(entry -> !new File(entry).getName().startsWith(beginning))
                     .collect(Collectors.joining(File.pathSeparator));
+            return this;
+        }
+
+        /** Looks for output seldom. The default is quick, and takes processor time from what is measured. */
+        public Builder unhurried() {
+            pollNanos = TimeUnit.MILLISECONDS.toNanos(50);
             return this;
         }
 

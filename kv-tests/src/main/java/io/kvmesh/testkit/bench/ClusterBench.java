@@ -8,8 +8,11 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Comparator;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.TreeMap;
 import java.util.stream.Stream;
 
@@ -20,7 +23,8 @@ import java.util.stream.Stream;
  * <ol>
  *   <li>As many processes with nothing but the transport echo messages: what the network costs at each number of
  *       callers.
- *   <li>The members start and load the records.
+ *   <li>The members of each system start and load the records. They stay up, and idle while another system has its
+ *       turn.
  *   <li>For each mix and number of callers all members warm up and measure at the same time; what they counted is
  *       merged.
  * </ol>
@@ -30,7 +34,7 @@ public final class ClusterBench {
     private static final Duration LOAD_SILENCE_MAX = Duration.ofSeconds(60);
     private static final Duration CLEAR_MAX = Duration.ofMinutes(5);
     private static final Duration POINT_GRACE = Duration.ofSeconds(90);
-    private static final long START_DELAY_MILLIS = 300;
+    private static final long START_DELAY_MILLIS = 100;
     private static final int LOADERS_PER_MEMBER = 8;
     private static final double BYTES_PER_MEGABYTE = 1024.0 * 1024.0;
 
@@ -38,6 +42,8 @@ public final class ClusterBench {
     private final PrintStream out;
     private final ClusterReport report;
     private final TreeMap<Integer, PointSample> echoes = new TreeMap<>();
+    private final Map<String, List<ChildJvm>> meshes = new LinkedHashMap<>();
+    private int points;
 
     ClusterBench(ClusterOptions options, PrintStream out) {
         this.options = options;
@@ -74,12 +80,16 @@ public final class ClusterBench {
         List<ChildJvm> processes = new ArrayList<>();
         try {
             for (int i = 0; i < options.members(); i++) {
-                processes.add(start("echo-" + i, EchoMember.class, "number=" + i, "ports=" + LocalPorts.join(ports)));
+                processes.add(jvm("echo-" + i, EchoMember.class, "number=" + i, "ports=" + LocalPorts.join(ports))
+                        .start());
             }
             awaitReady(processes);
+            if (options.heatSeconds() > 0) {
+                point(processes, processes.size(), "bytes=" + options.valueBytes(), 0, 1 + options.heatSeconds() / 4);
+            }
             for (int threads : options.threads().stream().distinct().toList()) {
                 String work = "bytes=" + options.valueBytes();
-                echoes.put(threads, point(processes, threads, work));
+                echoes.put(threads, point(processes, threads, work, options.warmUpSeconds(), options.seconds()));
             }
             stop(processes);
         } finally {
@@ -88,51 +98,89 @@ public final class ClusterBench {
     }
 
     private void measureMembers(Path place) {
-        List<Integer> ports = LocalPorts.free(options.members());
-        List<ChildJvm> members = new ArrayList<>();
         try {
-            for (int i = 0; i < options.members(); i++) {
-                members.add(startMember(place, ports, i));
+            for (String system : options.systems()) {
+                List<Integer> ports = LocalPorts.free(options.members());
+                List<ChildJvm> members = new ArrayList<>();
+                meshes.put(system, members);
+                for (int i = 0; i < options.members(); i++) {
+                    members.add(startMember(system, place.resolve("system-" + meshes.size()), ports, i));
+                }
+                out.println("# " + system + ": members ready after " + awaitReady(members)
+                        + " ms from the start of their JVMs");
+                load(members);
+                heat(members);
             }
-            out.println("# members ready after " + awaitReady(members) + " ms from the start of their JVMs");
-            measureMixes(members);
-            for (ChildJvm member : members) {
-                out.println("# at the end: " + member.ask("info", "info", START_MAX));
+            measureMixes();
+            for (List<ChildJvm> members : meshes.values()) {
+                members.stream()
+                        .map(member -> member.ask("info", "info", START_MAX))
+                        .filter(info -> !info.isEmpty())
+                        .forEach(info -> out.println("# at the end: " + info));
+                stop(members);
+                members.forEach(report::logOf);
             }
-            stop(members);
-            members.forEach(report::logOf);
         } finally {
-            members.forEach(ChildJvm::close);
+            meshes.values().forEach(members -> members.forEach(ChildJvm::close));
         }
     }
 
-    private void measureMixes(List<ChildJvm> members) {
-        load(members);
+    /** One caller a member leaves the compilers their share of the processors. */
+    private void heat(List<ChildJvm> members) {
+        List<Mix> mixes =
+                options.mixes().stream().filter(mix -> mix != Mix.CLEAR).toList();
+        for (int second = 0; second < options.heatSeconds() && !mixes.isEmpty(); second++) {
+            report.count(point(members, members.size(), work(mixes.get(second % mixes.size()), 0), 0, 1));
+        }
+    }
+
+    private String work(Mix mix, long intervalNanos) {
+        return "mix=" + mix + " point=" + ++points + " interval=" + intervalNanos;
+    }
+
+    private void measureMixes() {
         boolean loaded = true;
-        int number = 1;
         report.columns();
         for (Mix mix : options.mixes()) {
             if (!loaded) {
-                load(members);
-                loaded = true;
+                meshes.values().forEach(this::load);
             }
-            if (mix == Mix.CLEAR) {
-                report.cleared(PointSample.decode(members.get(0).ask("clear", "cleared", CLEAR_MAX)));
-                loaded = false;
-                continue;
-            }
-            for (int threads : options.threads()) {
-                String work = "mix=" + mix + " point=" + number;
-                report.point(mix, threads, point(members, threads, work), echoes.get(threads));
-                number++;
+            loaded = mix != Mix.CLEAR;
+            if (loaded) {
+                options.threads().forEach(threads -> measureByTurns(mix, threads));
+            } else {
+                for (List<ChildJvm> members : meshes.values()) {
+                    report.cleared(PointSample.decode(members.get(0).ask("clear", "cleared", CLEAR_MAX)));
+                }
             }
         }
     }
 
-    private ChildJvm startMember(Path place, List<Integer> ports, int number) {
-        return start(
+    private void measureByTurns(Mix mix, int threads) {
+        long intervalNanos = options.rate() == 0 ? 0 : threads * 1_000_000_000L / options.rate();
+        Map<String, List<PointSample>> samples = new LinkedHashMap<>();
+        List<Map.Entry<String, List<ChildJvm>>> turns = new ArrayList<>(meshes.entrySet());
+        for (int run = 0; run < options.runs(); run++) {
+            for (Map.Entry<String, List<ChildJvm>> turn : turns) {
+                samples.computeIfAbsent(turn.getKey(), system -> new ArrayList<>())
+                        .add(point(
+                                turn.getValue(),
+                                threads,
+                                work(mix, intervalNanos),
+                                options.warmUpSeconds(),
+                                options.seconds()));
+            }
+            Collections.rotate(turns, 1);
+        }
+        report.points(mix, threads, samples, echoes.get(threads));
+    }
+
+    private ChildJvm startMember(String system, Path place, List<Integer> ports, int number) {
+        String[] parts = system.split("@", 2);
+        ChildJvm.Builder member = jvm(
                 "member-" + number,
                 ClusterMember.class,
+                "system=" + parts[0],
                 "number=" + number,
                 "members=" + options.members(),
                 "directory=" + place.resolve("member-" + number),
@@ -141,16 +189,28 @@ public final class ClusterBench {
                 "durability=" + options.durability(),
                 "records=" + options.records(),
                 "value=" + options.valueBytes());
+        if (system.startsWith("hazelcast")) {
+            // It asks for these to be at its fastest.
+            member.jvmArguments(
+                    "--add-modules=java.se",
+                    "--add-exports=java.base/jdk.internal.ref=ALL-UNNAMED",
+                    "--add-opens=java.base/java.lang=ALL-UNNAMED",
+                    "--add-opens=java.base/sun.nio.ch=ALL-UNNAMED",
+                    "--add-opens=java.management/sun.management=ALL-UNNAMED",
+                    "--add-opens=jdk.management/com.sun.management.internal=ALL-UNNAMED");
+        }
+        return (parts.length == 1 ? member : member.classesFirst(Path.of(parts[1]))).start();
     }
 
-    private ChildJvm start(String name, Class<?> main, String... arguments) {
+    private ChildJvm.Builder jvm(String name, Class<?> main, String... arguments) {
         ChildJvm.Builder builder = ChildJvm.of(name, main)
+                .unhurried()
                 .jvmArguments("-Xms1g", "-Xmx1g", "-XX:+AlwaysPreTouch", "-XX:+IgnoreUnrecognizedVMOptions")
                 .jvmArguments("--enable-native-access=ALL-UNNAMED")
                 .jvmArguments(options.jvmArguments().toArray(String[]::new))
                 .arguments(arguments);
         Path javaHome = options.javaHome();
-        return (javaHome == null ? builder : builder.javaHome(javaHome)).start();
+        return javaHome == null ? builder : builder.javaHome(javaHome);
     }
 
     /** Returns the longest time from the start of a JVM to its being ready. */
@@ -175,9 +235,9 @@ public final class ClusterBench {
         report.loaded(total, seconds);
     }
 
-    private PointSample point(List<ChildJvm> processes, int threads, String work) {
-        long warmMillis = options.warmUpSeconds() * 1000L;
-        long measureMillis = options.seconds() * 1000L;
+    private PointSample point(List<ChildJvm> processes, int threads, String work, int warmSeconds, int seconds) {
+        long warmMillis = warmSeconds * 1000L;
+        long measureMillis = seconds * 1000L;
         long start = System.currentTimeMillis() + START_DELAY_MILLIS;
         for (int i = 0; i < processes.size(); i++) {
             int share = threads / processes.size() + (i < threads % processes.size() ? 1 : 0);

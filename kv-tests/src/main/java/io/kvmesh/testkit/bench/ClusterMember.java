@@ -3,14 +3,20 @@ package io.kvmesh.testkit.bench;
 import io.kvmesh.KvStore;
 import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.Durability;
-import io.kvmesh.api.KvMap;
+import io.kvmesh.api.KvConfig;
+import io.kvmesh.api.MapSpec;
 import io.kvmesh.api.StorageInfo;
 import io.kvmesh.testkit.bench.ClusterOptions.Mix;
+import io.kvmesh.testkit.bench.storage.EngineProvider;
+import io.kvmesh.testkit.bench.storage.EngineSettings;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.ServiceLoader;
 
 /**
  * The process of one member of {@link ClusterBench}: a store, and callers inside it. Commands come over
@@ -21,40 +27,60 @@ final class ClusterMember {
 
     private final ChildLink link;
     private final RecordCallers callers;
-    private final KvStore store;
+    private final BenchMap map;
     private final int number;
 
-    private ClusterMember(ChildLink link, KvStore store, RecordCallers callers, int number) {
+    private ClusterMember(ChildLink link, BenchMap map, RecordCallers callers, int number) {
         this.link = link;
         this.number = number;
-        this.store = store;
+        this.map = map;
         this.callers = callers;
     }
 
-    public static void main(String[] arguments) throws IOException, InterruptedException {
+    public static void main(String[] arguments) throws Exception {
         ChildLink link = new ChildLink();
         Map<String, String> settings = Words.parse(String.join(" ", arguments));
-        KvStore opened;
-        try {
-            opened = open(settings);
-        } catch (RuntimeException e) {
-            link.answer("failed", e.toString().replace('\n', ' '));
-            return;
-        }
-        try (KvStore store = opened) {
-            KvMap<String, byte[]> map = store.map("bench", String.class, byte[].class);
+        try (BenchMap map = open(settings)) {
             RecordCallers callers = new RecordCallers(
                     map,
                     Words.integer(settings, "number"),
                     Words.integer(settings, "records"),
-                    Words.integer(settings, "value"));
+                    Words.integer(settings, "value"),
+                    Words.text(settings, "system").matches(".*-(one|near)"));
             long startMillis = ManagementFactory.getRuntimeMXBean().getStartTime();
             link.answer("ready", Long.toString(System.currentTimeMillis() - startMillis));
-            new ClusterMember(link, store, callers, Words.integer(settings, "number")).serve();
+            new ClusterMember(link, map, callers, Words.integer(settings, "number")).serve();
         }
     }
 
-    private static KvStore open(Map<String, String> settings) {
+    private static BenchMap open(Map<String, String> settings) throws Exception {
+        String system = Words.text(settings, "system");
+        if (system.startsWith("kvmesh")) {
+            KvStore store = openStore(settings);
+            MapSpec<String, byte[]> spec = MapSpec.of("bench", String.class, byte[].class);
+            return new BenchMap.Own(store, store.map(spec));
+        }
+        List<String> seeds = List.of(Words.text(settings, "seeds").split(",", -1));
+        for (BenchMap.Provider grid : ServiceLoader.load(BenchMap.Provider.class)) {
+            if (grid.systems().contains(system)) {
+                return grid.open(system, Words.integer(settings, "port"), seeds, Math.min(REPLICAS_MAX, seeds.size()));
+            }
+        }
+        for (EngineProvider engine : ServiceLoader.load(EngineProvider.class)) {
+            if (engine.name().equals(system)) {
+                Path directory = Files.createDirectories(Path.of(Words.text(settings, "directory")));
+                return new BenchMap.OfEngine(engine.open(new EngineSettings(
+                        directory,
+                        Words.integer(settings, "records"),
+                        Words.integer(settings, "value"),
+                        KvConfig.builder().directory(directory).build().memtableBytes(),
+                        Words.text(settings, "durability").equals("sync"))));
+            }
+        }
+        throw new IllegalStateException(system + " is not on the class path; kv-tests/bin/bench builds it");
+    }
+
+    private static KvStore openStore(Map<String, String> settings) {
         KvStore.Builder store = KvStore.builder()
                 .directory(Path.of(Words.text(settings, "directory")))
                 .durability(
@@ -98,20 +124,29 @@ final class ClusterMember {
 
     private void point(Map<String, String> words) throws InterruptedException {
         Callers.Window window = new Callers.Window(
-                Words.number(words, "start"), Words.number(words, "warm"), Words.number(words, "measure"));
+                Words.number(words, "start"),
+                Words.number(words, "warm"),
+                Words.number(words, "measure"),
+                Words.number(words, "interval"));
         int point = Words.integer(words, "point");
         int threads = Words.integer(words, "threads");
         Mix mix = Mix.valueOf(Words.text(words, "mix"));
         PointSample sample = switch (mix) {
-            case PUT, MERGE, ABSENT, COUNT -> new ChangeCallers(store, number).point(mix, point, threads, window);
+            case PUT, MERGE, ABSENT, COUNT ->
+                new ChangeCallers(((BenchMap.Own) map).store(), number).point(mix, point, threads, window);
             case SCAN -> callers.scans(threads, window);
-            case READ, HALF, WRITE, GETALL -> callers.point(mix, point, threads, window);
+            case READ, HALF, WRITE, SWAP, GETALL, A, B, C, D, E, F -> callers.point(mix, point, threads, window);
             case CLEAR -> throw new IllegalArgumentException("a map is cleared once, and not for a while");
         };
         link.answer("result", sample.encode());
     }
 
     private void info() {
+        if (!(map instanceof BenchMap.Own own)) {
+            link.answer("info", "");
+            return;
+        }
+        KvStore store = own.store();
         StorageInfo info = store.admin().storage();
         link.answer(
                 "info",

@@ -1,7 +1,9 @@
 package io.kvmesh.testkit.bench;
 
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.EnumSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.stream.Collectors;
@@ -16,6 +18,7 @@ import org.jspecify.annotations.Nullable;
  * @param csv where to write the points as CSV; {@code -} for the standard output; null for nowhere
  * @param directory where the members keep their data; null for a temporary directory
  * @param jvmArguments passed to the JVMs of the members
+ * @param rate calls a second over all callers; 0 for as many as they can
  */
 record ClusterOptions(
         int members,
@@ -29,10 +32,15 @@ record ClusterOptions(
         @Nullable String csv,
         @Nullable Path directory,
         @Nullable Path javaHome,
-        List<String> jvmArguments) {
+        List<String> jvmArguments,
+        List<String> systems,
+        int runs,
+        int heatSeconds,
+        int rate) {
 
     static final String USAGE = """
             usage: bench cluster [options]
+                   bench lone [options]   as --members 1 --threads 1 --value 100 --records 100000 --mix write,swap,read
               Members in separate JVMs on loopback, up to three replicas, QUORUM reads and writes. The callers run
               inside the members; every value that is read is verified.
               --members N        how many there are; 1 for a store that is alone (default 3)
@@ -50,6 +58,14 @@ record ClusterOptions(
                                    absent  putIfAbsent of new keys
                                    count   merge of one key by all callers
                                    clear   clear of all records by one caller, once
+                                   swap    put of records, which returns the value before
+                                   a to f  the workloads of YCSB
+              --system S,S,...   measured by turns, with ratios to the first (default kvmesh): kvmesh, kvmesh-leases,
+                                 kvmesh-one, hazelcast, hazelcast-near, infinispan; alone also rocksdb, h2-mvstore;
+                                 kvmesh@DIRECTORY is the library whose classes lie there
+              --runs N           how often each point is measured; the median counts (default 1)
+              --heat N           seconds of the mixes for each system before the first point (default 0)
+              --rate N           calls a second by a timetable; latencies count from when a call was due
               --seconds N        measured time of a point (default 5)
               --warmup N         time before it that is not measured (default 8)
               --durability D     periodic or sync (default periodic)
@@ -70,6 +86,13 @@ record ClusterOptions(
         READ(0),
         HALF(50),
         WRITE(100),
+        SWAP(100),
+        A(50),
+        B(5),
+        C(0),
+        D(5),
+        E(5),
+        F(50),
         GETALL(0),
         SCAN(0),
         PUT(100),
@@ -82,6 +105,11 @@ record ClusterOptions(
 
         Mix(int writePercent) {
             this.writePercent = writePercent;
+        }
+
+        /** Whether it needs no more than {@link BenchMap} has. */
+        boolean suitsPeers() {
+            return EnumSet.of(READ, HALF, WRITE, SWAP, A, B, C, D, F).contains(this);
         }
 
         String label() {
@@ -104,12 +132,16 @@ record ClusterOptions(
                         "--csv",
                         "--dir",
                         "--java",
-                        "--jvm"));
+                        "--jvm",
+                        "--system",
+                        "--runs",
+                        "--heat",
+                        "--rate"));
         String durability = given.text("--durability", "periodic");
         if (!durability.equals("periodic") && !durability.equals("sync")) {
             throw new UsageException("--durability '" + durability + "' must be periodic or sync");
         }
-        return new ClusterOptions(
+        ClusterOptions options = new ClusterOptions(
                 given.number("--members", 3, 1, MEMBERS_MAX),
                 given.number("--records", 200_000, 1, RECORDS_MAX),
                 given.number("--value", 1_024, RecordPattern.BYTES_MIN, VALUE_BYTES_MAX),
@@ -121,7 +153,40 @@ record ClusterOptions(
                 given.textOrNull("--csv"),
                 given.pathOrNull("--dir"),
                 given.javaHomeOrNull("--java"),
-                given.all("--jvm"));
+                given.all("--jvm"),
+                Stream.of(given.text("--system", "kvmesh").split(",", -1))
+                        .distinct()
+                        .toList(),
+                given.number("--runs", 1, 1, 99),
+                given.number("--heat", 0, 0, SECONDS_MAX),
+                given.number("--rate", 0, 1, 100_000_000));
+        options.systems.forEach(options::check);
+        return options;
+    }
+
+    static ClusterOptions parseLone(List<String> arguments) {
+        String defaults = "--members 1 --threads 1 --value 100 --records 100000 --mix write,swap,read";
+        return parse(Stream.concat(Stream.of(defaults.split(" ")), arguments.stream())
+                .toList());
+    }
+
+    private void check(String system) {
+        List<String> known = members == 1
+                ? List.of("kvmesh", "rocksdb", "h2-mvstore")
+                : List.of("kvmesh", "kvmesh-leases", "kvmesh-one", "hazelcast", "hazelcast-near", "infinispan");
+        String[] parts = system.split("@", 2);
+        if (!known.contains(parts[0])) {
+            throw new UsageException(
+                    "--system '" + system + "' with --members " + members + " must be one of " + known);
+        }
+        if (parts.length == 2 && !Files.isDirectory(Path.of(parts[1], "io", "kvmesh"))) {
+            throw new UsageException("--system '" + system + "' must name a directory with classes of the library");
+        }
+        for (Mix mix : mixes) {
+            if (!system.startsWith("kvmesh") && !mix.suitsPeers()) {
+                throw new UsageException("--mix " + mix.label() + " cannot be measured with " + system);
+            }
+        }
     }
 
     private static List<Integer> threads(String text) {

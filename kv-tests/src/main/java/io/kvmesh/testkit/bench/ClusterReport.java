@@ -6,6 +6,7 @@ import java.io.PrintStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.EnumMap;
 import java.util.List;
 import java.util.Locale;
@@ -19,10 +20,11 @@ final class ClusterReport {
     private static final int READ_BUDGET_MICROS = 40;
 
     private static final int WRITE_BUDGET_MICROS = 75;
-    private static final String ROW = "%-6s %7s %10s %8s %8s %8s %9s %8s %7s %7s %6s %6s | %10s %8s %8s %8s %9s%n";
+    private static final String ROW =
+            "%-6s %7s %10s %8s %8s %8s %9s %8s %7s %7s %6s %6s | %10s %8s %8s %8s %9s | %8s %s%n";
     private static final String CSV_HEADER = "mix,threads,ops_per_s,p50_us,p99_us,p999_us,max_us,cpu_us_per_op,"
             + "cpu_budget_us,read_p50_us,read_p99_us,write_p50_us,write_p99_us,gc_ms,heap_mb,errors,wrong,"
-            + "echo_per_s,echo_p50_us,echo_p99_us,echo_p999_us,echo_cpu_us_per_op";
+            + "echo_per_s,echo_p50_us,echo_p99_us,echo_p999_us,echo_cpu_us_per_op,system";
     private static final int WARNINGS_SHOWN_MAX = 10;
 
     private final ClusterOptions options;
@@ -31,6 +33,7 @@ final class ClusterReport {
     /** Operations per second of each mix, by the number of callers. */
     private final TreeMap<Integer, Map<Mix, Double>> rates = new TreeMap<>();
 
+    private final List<String> comparisons = new ArrayList<>();
     private int points;
     private long operations;
     private long errors;
@@ -82,11 +85,55 @@ final class ClusterReport {
 
     void columns() {
         out.printf(
-                ROW, "mix", "threads", "ops/s", "p50", "p99", "p999", "cpu/op", "budget", "gc ms", "heapMB", "errors",
-                "wrong", "echo/s", "p50", "p99", "p999", "cpu/op");
+                ROW,
+                "mix",
+                "threads",
+                "ops/s",
+                "p50",
+                "p99",
+                "p999",
+                "cpu/op",
+                "budget",
+                "gc ms",
+                "heapMB",
+                "errors",
+                "wrong",
+                "echo/s",
+                "p50",
+                "p99",
+                "p999",
+                "cpu/op",
+                "bytes/op",
+                "system");
     }
 
-    void point(Mix mix, int threads, PointSample sample, @Nullable PointSample echo) {
+    /** Prints the run with the median rate of each system. Faults count in all runs. */
+    void points(Mix mix, int threads, Map<String, List<PointSample>> samples, @Nullable PointSample echo) {
+        PointSample first = null;
+        for (Map.Entry<String, List<PointSample>> system : samples.entrySet()) {
+            List<PointSample> runs = new ArrayList<>(system.getValue());
+            runs.sort(Comparator.comparingDouble(PointSample::operationsPerSecond));
+            PointSample median = runs.remove(runs.size() / 2);
+            runs.forEach(median::mergeFaults);
+            point(system.getKey(), mix, threads, median, echo);
+            if (first == null) {
+                first = median;
+            } else {
+                comparisons.add(String.format(
+                        Locale.ROOT,
+                        "RATIO mix=%s threads=%d %s/%s=%.2f cpu=%.2f p99=%.2f",
+                        mix.label(),
+                        threads,
+                        options.systems().get(0),
+                        system.getKey(),
+                        first.operationsPerSecond() / median.operationsPerSecond(),
+                        first.cpuMicrosPerOperation() / median.cpuMicrosPerOperation(),
+                        (double) first.all().quantileNanos(0.99) / median.all().quantileNanos(0.99)));
+            }
+        }
+    }
+
+    private void point(String system, Mix mix, int threads, PointSample sample, @Nullable PointSample echo) {
         points++;
         operations += sample.operations();
         count(sample);
@@ -111,7 +158,9 @@ final class ClusterReport {
                 micros(raw.reads, 0.5),
                 micros(raw.reads, 0.99),
                 micros(raw.reads, 0.999),
-                oneDigit(raw.cpuMicrosPerOperation()));
+                oneDigit(raw.cpuMicrosPerOperation()),
+                sample.allocatedBytes / Math.max(1, sample.operations()),
+                system);
         if (mix == Mix.SCAN) {
             out.printf(Locale.ROOT, "#   a scan held %.1f MB at most%n", sample.scanBytesMax / 1e6);
         }
@@ -120,8 +169,10 @@ final class ClusterReport {
             out.println("#   " + trouble);
         }
         out.flush();
-        csv.add(csvLine(mix, threads, sample, raw));
-        rates.computeIfAbsent(threads, absent -> new EnumMap<>(Mix.class)).put(mix, sample.operationsPerSecond());
+        csv.add(csvLine(mix, threads, sample, raw) + "," + system);
+        if (system.equals(options.systems().get(0))) {
+            rates.computeIfAbsent(threads, absent -> new EnumMap<>(Mix.class)).put(mix, sample.operationsPerSecond());
+        }
     }
 
     void cleared(PointSample sample) {
@@ -177,12 +228,13 @@ final class ClusterReport {
             Files.write(Path.of(target), csv);
         }
         ratios();
+        comparisons.forEach(out::println);
         out.printf(
                 Locale.ROOT, "RESULT points=%d operations=%d errors=%d wrong=%d%n", points, operations, errors, wrong);
         return wrong == 0 ? 0 : Bench.EXIT_WRONG;
     }
 
-    private void count(PointSample sample) {
+    void count(PointSample sample) {
         errors += sample.errorCount();
         wrong += sample.wrong;
     }
@@ -218,7 +270,7 @@ final class ClusterReport {
 
     private static String budgetMicros(Mix mix) {
         return switch (mix) {
-            case READ, HALF, WRITE ->
+            case READ, HALF, WRITE, A, B, C ->
                 oneDigit((READ_BUDGET_MICROS * (100 - mix.writePercent) + WRITE_BUDGET_MICROS * mix.writePercent)
                         / 100.0);
             default -> "-";

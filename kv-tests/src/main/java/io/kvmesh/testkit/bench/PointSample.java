@@ -17,10 +17,14 @@ final class PointSample {
     String firstError = "";
     long windowNanos;
     long cpuNanos;
+    long allocatedBytes;
     long gcPauseMillis;
     long heapBytesMax;
     /** The most memory that a scan held; 0 if there was none. */
     long scanBytesMax;
+
+    /** How long after it was due the present call begins. That time is part of its latency. */
+    long lateNanos;
 
     PointSample() {
         this(new LatencyHistogram(), new LatencyHistogram());
@@ -29,6 +33,11 @@ final class PointSample {
     private PointSample(LatencyHistogram reads, LatencyHistogram writes) {
         this.reads = reads;
         this.writes = writes;
+    }
+
+    /** From when the latency of the present call counts. */
+    long begin() {
+        return System.nanoTime() - lateNanos;
     }
 
     void error(String kind) {
@@ -64,6 +73,7 @@ final class PointSample {
         mergeFaults(other);
         windowNanos = Math.max(windowNanos, other.windowNanos);
         cpuNanos += other.cpuNanos;
+        allocatedBytes += other.allocatedBytes;
         gcPauseMillis += other.gcPauseMillis;
         heapBytesMax = Math.max(heapBytesMax, other.heapBytesMax);
         scanBytesMax = Math.max(scanBytesMax, other.scanBytesMax);
@@ -99,6 +109,7 @@ final class PointSample {
         text.append(" wrong=").append(wrong).append(" window=").append(windowNanos);
         text.append(" cpu=").append(cpuNanos).append(" gc=").append(gcPauseMillis);
         text.append(" heap=").append(heapBytesMax).append(" scan=").append(scanBytesMax);
+        text.append(" allocated=").append(allocatedBytes);
         text.append(" firstWrong=").append(oneWord(firstWrong));
         text.append(" firstError=").append(oneWord(firstError));
         errors.forEach(
@@ -114,6 +125,7 @@ final class PointSample {
         sample.wrong = Words.number(words, "wrong");
         sample.windowNanos = Words.number(words, "window");
         sample.cpuNanos = Words.number(words, "cpu");
+        sample.allocatedBytes = Words.number(words, "allocated");
         sample.gcPauseMillis = Words.number(words, "gc");
         sample.heapBytesMax = Words.number(words, "heap");
         sample.scanBytesMax = Words.number(words, "scan");

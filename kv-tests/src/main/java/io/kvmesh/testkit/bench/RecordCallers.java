@@ -39,13 +39,15 @@ final class RecordCallers {
     /** Sequences grow over the points, so that what a point wrote is newer than what any earlier one wrote. */
     private static final int POINT_SHIFT = 40;
 
-    private final KvMap<String, byte[]> map;
+    private final BenchMap map;
+    private final boolean mayBeStale;
     private final int member;
     private final int valueBytes;
     private final String[] keys;
     private final ZipfianKeys zipfian;
 
-    RecordCallers(KvMap<String, byte[]> map, int member, int records, int valueBytes) {
+    RecordCallers(BenchMap map, int member, int records, int valueBytes, boolean mayBeStale) {
+        this.mayBeStale = mayBeStale;
         this.map = map;
         this.member = member;
         this.valueBytes = valueBytes;
@@ -81,10 +83,10 @@ final class RecordCallers {
     PointSample clear() {
         PointSample sample = new PointSample();
         try {
-            long start = System.nanoTime();
-            map.clear();
+            long start = sample.begin();
+            own().clear();
             sample.writes.record(System.nanoTime() - start);
-            if (!map.isEmpty()) {
+            if (!own().isEmpty()) {
                 sample.wrong("there are records after clear()");
             }
         } catch (RuntimeException e) {
@@ -124,6 +126,10 @@ final class RecordCallers {
         return most - Math.min(before, ResourceUse.reachableBytes());
     }
 
+    private KvMap<String, byte[]> own() {
+        return ((BenchMap.Own) map).map();
+    }
+
     /** One thread's scans. A record that is missing, met twice or out of order is wrong. Confined to that thread. */
     private final class ScanCaller implements Callers.Caller {
         private Iterator<Map.Entry<String, byte[]>> scan = Collections.emptyIterator();
@@ -132,12 +138,12 @@ final class RecordCallers {
         @Override
         public void call(PointSample sample) {
             if (next == keys.length) {
-                scan = map.scan(KeyRange.all()).stream().iterator();
+                scan = own().scan(KeyRange.all()).stream().iterator();
                 next = 0;
             }
             int record = next++;
             try {
-                long start = System.nanoTime();
+                long start = sample.begin();
                 Map.Entry<String, byte[]> entry = scan.hasNext() ? scan.next() : null;
                 sample.reads.record(System.nanoTime() - start);
                 if (entry == null || !entry.getKey().equals(keys[record])) {
@@ -192,7 +198,7 @@ final class RecordCallers {
             byte[] value = RecordPattern.make(valueBytes, record, -1 - member, 0);
             RuntimeException last = null;
             for (int attempt = 1; attempt <= ATTEMPTS_MAX; attempt++) {
-                long start = System.nanoTime();
+                long start = sample.begin();
                 try {
                     map.set(keys[record], value);
                     sample.writes.record(System.nanoTime() - start);
@@ -216,11 +222,17 @@ final class RecordCallers {
 
         private long sequence;
 
+        /** The keys that this caller inserts begin so. They follow all records. */
+        private final String insertedPrefix;
+
+        private int inserted;
+
         RecordCaller(Mix mix, int point, int caller) {
             this.mix = mix;
             writer = member * WRITERS_PER_MEMBER_MAX + caller;
             random = RandomSource.seeded((long) point << 32 | writer);
             sequence = (long) point << POINT_SHIFT;
+            insertedPrefix = "supplement-" + point + "-" + writer + "-";
         }
 
         @Override
@@ -230,6 +242,12 @@ final class RecordCallers {
             try {
                 if (mix == Mix.GETALL) {
                     readMany(Math.max(0, Math.min(record, keys.length - MANY)), sample);
+                } else if (write && (mix == Mix.D || mix == Mix.E)) {
+                    insert(sample);
+                } else if (mix == Mix.D) {
+                    readLatest(zipfian.rank(random.nextDouble()), sample);
+                } else if (mix == Mix.E) {
+                    readRange(record, Math.min(1 + random.nextInt(MANY), keys.length - record), sample);
                 } else if (write) {
                     write(record, sample);
                 } else {
@@ -241,35 +259,75 @@ final class RecordCallers {
         }
 
         private void read(int record, PointSample sample) {
-            long start = System.nanoTime();
+            long start = sample.begin();
             byte[] value = map.get(keys[record]);
             sample.reads.record(System.nanoTime() - start);
-            String fault = faultOf(value, record);
-            if (fault != null) {
-                sample.wrong(fault);
-            }
+            note(faultOf(value, record), sample);
         }
 
         private void readMany(int first, PointSample sample) {
             List<String> wanted = Arrays.asList(keys).subList(first, Math.min(keys.length, first + MANY));
-            long start = System.nanoTime();
-            Map<String, byte[]> values = map.getAll(wanted);
+            long start = sample.begin();
+            Map<String, byte[]> values = own().getAll(wanted);
             sample.reads.record(System.nanoTime() - start);
             for (int record = first; record < first + wanted.size(); record++) {
-                String fault = faultOf(values.get(keys[record]), record);
-                if (fault != null) {
-                    sample.wrong(fault);
-                }
+                note(faultOf(values.get(keys[record]), record), sample);
             }
         }
 
         private void write(int record, PointSample sample) {
             sequence++;
             byte[] value = RecordPattern.make(valueBytes, record, writer, sequence);
-            long start = System.nanoTime();
-            map.set(keys[record], value);
+            long start = sample.begin();
+            byte[] before = mix == Mix.F ? map.get(keys[record]) : null;
+            if (mix == Mix.SWAP) {
+                before = map.put(keys[record], value);
+            } else {
+                map.set(keys[record], value);
+            }
             sample.writes.record(System.nanoTime() - start);
+            if (mix == Mix.F || mix == Mix.SWAP) {
+                note(faultOf(before, record), sample);
+            }
             acknowledged[record] = sequence;
+        }
+
+        private void insert(PointSample sample) {
+            byte[] value = RecordPattern.make(valueBytes, inserted, writer, 0);
+            long start = sample.begin();
+            map.set(insertedPrefix + inserted, value);
+            sample.writes.record(System.nanoTime() - start);
+            inserted++;
+        }
+
+        /** Reads what this caller inserted so many inserts ago, or a record from the end of those that were loaded. */
+        private void readLatest(int age, PointSample sample) {
+            int number = inserted - 1 - age;
+            if (number < 0) {
+                read(keys.length + number, sample);
+                return;
+            }
+            String key = insertedPrefix + number;
+            long start = sample.begin();
+            byte[] value = map.get(key);
+            sample.reads.record(System.nanoTime() - start);
+            note(value != null ? RecordPattern.fault(value, number) : mayBeStale ? null : key + " is missing", sample);
+        }
+
+        private void readRange(int first, int count, PointSample sample) {
+            long start = sample.begin();
+            List<Map.Entry<String, byte[]>> found =
+                    own().scan(KeyRange.from(keys[first])).limit(count).stream().toList();
+            sample.reads.record(System.nanoTime() - start);
+            for (int i = 0; i < count; i++) {
+                note(faultOf(i < found.size() ? found.get(i).getValue() : null, first + i), sample);
+            }
+        }
+
+        private void note(@Nullable String fault, PointSample sample) {
+            if (fault != null) {
+                sample.wrong(fault);
+            }
         }
 
         private @Nullable String faultOf(byte @Nullable [] value, int record) {
@@ -284,7 +342,7 @@ final class RecordCallers {
             long read = RecordPattern.sequence(value);
             boolean older = read >>> POINT_SHIFT < own >>> POINT_SHIFT;
             boolean olderOfOwn = RecordPattern.writer(value) == writer && read < own;
-            return older || olderOfOwn
+            return !mayBeStale && (older || olderOfOwn)
                     ? "record " + record + " was read with sequence " + read + " after " + own + " was acknowledged"
                     : null;
         }

@@ -5,6 +5,7 @@ import java.lang.management.ManagementFactory;
 import java.lang.management.MemoryPoolMXBean;
 import java.lang.management.MemoryType;
 import java.lang.management.MemoryUsage;
+import java.util.Arrays;
 import java.util.Objects;
 
 /**
@@ -47,5 +48,12 @@ public record ResourceUse(long cpuNanos, long gcPauseMillis) {
             return system.getProcessCpuTime();
         }
         throw new IllegalStateException("this JVM does not tell its CPU time");
+    }
+
+    /** What the living threads have allocated. */
+    static long allocatedBytes() {
+        var threads = (com.sun.management.ThreadMXBean) ManagementFactory.getThreadMXBean();
+        return Arrays.stream(threads.getThreadAllocatedBytes(threads.getAllThreadIds()))
+                .sum();
     }
 }

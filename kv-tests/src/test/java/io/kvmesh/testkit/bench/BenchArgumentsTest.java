@@ -31,7 +31,11 @@ class BenchArgumentsTest {
                 "--records many|--records 'many' must be a number from 1 to 50000000",
                 "--value 8|--value '8' must be a number from 32 to 1048576",
                 "--threads 1,x|--threads 'x' must be a number from 1 to 1024",
-                "--mix reads|--mix 'reads' must be one of read, half, write, getall, scan, put, merge, absent, count, clear",
+                "--mix reads|--mix 'reads' must be one of read, half, write, swap, a, b, c, d, e, f, getall,"
+                        + " scan, put, merge, absent, count, clear",
+                "--members 1 --system hazelcast|--system 'hazelcast' with --members 1 must be one of"
+                        + " [kvmesh, rocksdb, h2-mvstore]",
+                "--system hazelcast --mix e|--mix e cannot be measured with hazelcast",
                 "--durability never|--durability 'never' must be periodic or sync",
                 "--java /nowhere|--java '/nowhere' has no bin/java",
             })

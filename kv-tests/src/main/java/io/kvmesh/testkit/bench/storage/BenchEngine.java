@@ -21,6 +21,13 @@ public interface BenchEngine extends AutoCloseable {
         }
     }
 
+    /** Writes one entry, and returns the value before. Need not be atomic. */
+    default byte @Nullable [] swap(byte[] key, byte[] value) {
+        byte[] before = get(key);
+        put(key, value);
+        return before;
+    }
+
     /** The value of a key, or null if there is none. */
     byte @Nullable [] get(byte[] key);
 

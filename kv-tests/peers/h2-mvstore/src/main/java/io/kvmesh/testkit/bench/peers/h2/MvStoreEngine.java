@@ -73,6 +73,11 @@ final class MvStoreEngine implements BenchEngine {
     }
 
     @Override
+    public byte @Nullable [] swap(byte[] key, byte[] value) {
+        return syncedWrites ? BenchEngine.super.swap(key, value) : map.put(key, value);
+    }
+
+    @Override
     public byte @Nullable [] get(byte[] key) {
         return map.get(key);
     }

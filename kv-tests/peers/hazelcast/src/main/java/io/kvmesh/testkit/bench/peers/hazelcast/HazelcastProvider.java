@@ -1,0 +1,72 @@
+package io.kvmesh.testkit.bench.peers.hazelcast;
+
+import com.hazelcast.config.Config;
+import com.hazelcast.config.InMemoryFormat;
+import com.hazelcast.config.JoinConfig;
+import com.hazelcast.config.MapConfig;
+import com.hazelcast.config.NearCacheConfig;
+import com.hazelcast.core.Hazelcast;
+import com.hazelcast.core.HazelcastInstance;
+import com.hazelcast.map.IMap;
+import io.kvmesh.testkit.bench.BenchMap;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/** Hazelcast in memory with synchronous backups, with or without a near cache. Stateless. */
+public final class HazelcastProvider implements BenchMap.Provider {
+    @Override
+    public List<String> systems() {
+        return List.of("hazelcast", "hazelcast-near");
+    }
+
+    @Override
+    public BenchMap open(String system, int port, List<String> seeds, int replicas) throws Exception {
+        Config config = new Config()
+                .setClusterName(system)
+                .setProperty("hazelcast.phone.home.enabled", "false")
+                .setProperty("hazelcast.socket.bind.any", "false")
+                .setProperty("hazelcast.local.localAddress", "127.0.0.1")
+                .setProperty("hazelcast.logging.type", "none")
+                .setProperty("hazelcast.initial.min.cluster.size", Integer.toString(seeds.size()));
+        JoinConfig join = config.getNetworkConfig()
+                .setPort(port)
+                .setPortAutoIncrement(false)
+                .getJoin();
+        join.getMulticastConfig().setEnabled(false);
+        join.getAutoDetectionConfig().setEnabled(false);
+        join.getTcpIpConfig().setEnabled(true).setMembers(seeds);
+        MapConfig records = config.getMapConfig("bench").setBackupCount(replicas - 1);
+        if (system.endsWith("-near")) {
+            NearCacheConfig near = new NearCacheConfig()
+                    .setInMemoryFormat(InMemoryFormat.OBJECT)
+                    .setCacheLocalEntries(true)
+                    .setTimeToLiveSeconds((int) BenchMap.STALENESS.toSeconds());
+            // It counts entries, and the usual record has 1 KiB.
+            near.getEvictionConfig().setSize((int) (BenchMap.CACHE_BYTES >> 10));
+            records.setNearCacheConfig(near);
+        }
+        HazelcastInstance member = Hazelcast.newHazelcastInstance(config);
+        IMap<String, byte[]> map = member.getMap("bench");
+        return new BenchMap() {
+            @Override
+            public byte @Nullable [] get(String key) {
+                return map.get(key);
+            }
+
+            @Override
+            public void set(String key, byte[] value) {
+                map.set(key, value);
+            }
+
+            @Override
+            public byte @Nullable [] put(String key, byte[] value) {
+                return map.put(key, value);
+            }
+
+            @Override
+            public void close() {
+                member.getLifecycleService().terminate();
+            }
+        };
+    }
+}

@@ -1,0 +1,72 @@
+package io.kvmesh.testkit.bench.peers.infinispan;
+
+import io.kvmesh.testkit.bench.BenchMap;
+import java.util.List;
+import java.util.stream.Collectors;
+import org.infinispan.Cache;
+import org.infinispan.configuration.parsing.ParserRegistry;
+import org.infinispan.context.Flag;
+import org.infinispan.manager.DefaultCacheManager;
+import org.jspecify.annotations.Nullable;
+
+/** Infinispan in memory: all owners take a write before it returns, and an owner reads its own copy. Stateless. */
+public final class InfinispanProvider implements BenchMap.Provider {
+    @Override
+    public List<String> systems() {
+        return List.of("infinispan");
+    }
+
+    @Override
+    public BenchMap open(String system, int port, List<String> seeds, int replicas) throws Exception {
+        String hosts = seeds.stream().map(seed -> seed.replace(':', '[') + "]").collect(Collectors.joining(","));
+        // The stock stack finds members by multicast, so each protocol is named here.
+        String xml = """
+    <infinispan>
+      <jgroups>
+        <stack name="loopback">
+          <TCP bind_addr="127.0.0.1" bind_port="%d" port_range="0" diag.enabled="false"
+               tcp_nodelay="true"/>
+          <TCPPING initial_hosts="%s" port_range="0"/>
+          <MERGE3 min_interval="1000" max_interval="3000"/>
+          <FD_ALL3/>
+          <pbcast.NAKACK2 use_mcast_xmit="false"/>
+          <UNICAST3/>
+          <pbcast.STABLE/>
+          <pbcast.GMS print_local_addr="false"/>
+          <UFC/>
+          <MFC/>
+          <FRAG4/>
+        </stack>
+      </jgroups>
+      <cache-container>
+        <transport cluster="bench" stack="loopback" initial-cluster-size="%d"/>
+        <distributed-cache name="bench" mode="SYNC" owners="%d"/>
+      </cache-container>
+    </infinispan>
+    """.formatted(port, hosts, seeds.size(), replicas);
+        DefaultCacheManager member = new DefaultCacheManager(new ParserRegistry().parse(xml), true);
+        Cache<String, byte[]> map = member.getCache("bench");
+        Cache<String, byte[]> blind = map.getAdvancedCache().withFlags(Flag.IGNORE_RETURN_VALUES);
+        return new BenchMap() {
+            @Override
+            public byte @Nullable [] get(String key) {
+                return map.get(key);
+            }
+
+            @Override
+            public void set(String key, byte[] value) {
+                blind.put(key, value);
+            }
+
+            @Override
+            public byte @Nullable [] put(String key, byte[] value) {
+                return map.put(key, value);
+            }
+
+            @Override
+            public void close() {
+                member.stop();
+            }
+        };
+    }
+}

@@ -1,0 +1,88 @@
+package io.kvmesh.testkit.bench;
+
+import io.kvmesh.KvStore;
+import io.kvmesh.api.KvMap;
+import io.kvmesh.testkit.bench.storage.BenchEngine;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/** The map of one member of a system that is measured. Safe for any thread. A call that fails throws. */
+public interface BenchMap extends AutoCloseable {
+    /** How old a cached value may be, in the systems that allow that. */
+    Duration STALENESS = Duration.ofSeconds(10);
+
+    /** How much memory such a cache has on each member. */
+    long CACHE_BYTES = 256L << 20;
+
+    byte @Nullable [] get(String key);
+
+    /** Writes in the cheapest way that waits for the replicas. */
+    void set(String key, byte[] value);
+
+    /** Writes, and returns the value before. */
+    byte @Nullable [] put(String key, byte[] value);
+
+    @Override
+    void close();
+
+    /** Opens members of a data grid. Found through {@link java.util.ServiceLoader}. */
+    interface Provider {
+        /** What the command line calls its systems. */
+        List<String> systems();
+
+        /**
+         * Returns when all members have met. Uses no other address than 127.0.0.1.
+         *
+         * @param seeds of all members, as {@code host:port}
+         */
+        BenchMap open(String system, int port, List<String> seeds, int replicas) throws Exception;
+    }
+
+    /** KvMesh itself. */
+    record Own(KvStore store, KvMap<String, byte[]> map) implements BenchMap {
+        @Override
+        public byte @Nullable [] get(String key) {
+            return map.get(key);
+        }
+
+        @Override
+        public void set(String key, byte[] value) {
+            map.set(key, value);
+        }
+
+        @Override
+        public byte @Nullable [] put(String key, byte[] value) {
+            return map.put(key, value);
+        }
+
+        @Override
+        public void close() {
+            store.close();
+        }
+    }
+
+    /** A storage engine of others, as a map of one member. */
+    record OfEngine(BenchEngine engine) implements BenchMap {
+        @Override
+        public byte @Nullable [] get(String key) {
+            return engine.get(key.getBytes(StandardCharsets.UTF_8));
+        }
+
+        @Override
+        public void set(String key, byte[] value) {
+            engine.put(key.getBytes(StandardCharsets.UTF_8), value);
+        }
+
+        @Override
+        public byte @Nullable [] put(String key, byte[] value) {
+            return engine.swap(key.getBytes(StandardCharsets.UTF_8), value);
+        }
+
+        @Override
+        public void close() {
+            engine.close();
+        }
+    }
+}
