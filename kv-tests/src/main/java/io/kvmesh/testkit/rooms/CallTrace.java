@@ -4,6 +4,7 @@ import com.sun.jdi.AbsentInformationException;
 import com.sun.jdi.Bootstrap;
 import com.sun.jdi.Method;
 import com.sun.jdi.ReferenceType;
+import com.sun.jdi.ThreadReference;
 import com.sun.jdi.VirtualMachine;
 import com.sun.jdi.connect.Connector;
 import com.sun.jdi.connect.ListeningConnector;
@@ -41,7 +42,7 @@ import java.util.concurrent.TimeUnit;
  * </ol>
  */
 final class CallTrace {
-    private static final int CALLS = 9;
+    private static final int CALLS = 41;
     private static final int SILENCE_MILLIS_MAX = 120_000;
 
     private CallTrace() {}
@@ -98,8 +99,7 @@ final class CallTrace {
                 } else if (event instanceof BreakpointEvent) {
                     members.dispose();
                     return calls;
-                } else if (event instanceof MethodEntryEvent entry
-                        && !isOfLane(entry.thread().name())) {
+                } else if (event instanceof MethodEntryEvent entry) {
                     Method method = entry.method();
                     // Classes that the JVM makes itself have a slash in their name, and no file.
                     String type = method.declaringType().name();
@@ -119,10 +119,15 @@ final class CallTrace {
 
     /** The members stand still at the last mark: the names of methods can be asked for only while their JVM lives. */
     private static void watch(EventRequestManager requests, ReferenceType marks) {
-        MethodEntryRequest entries = requests.createMethodEntryRequest();
-        entries.addClassFilter("io.kvmesh.*");
-        entries.setSuspendPolicy(EventRequest.SUSPEND_NONE);
-        entries.enable();
+        for (ThreadReference thread : requests.virtualMachine().allThreads()) {
+            if (!isOfLane(thread.name())) {
+                MethodEntryRequest entries = requests.createMethodEntryRequest();
+                entries.addClassFilter("io.kvmesh.*");
+                entries.addThreadFilter(thread);
+                entries.setSuspendPolicy(EventRequest.SUSPEND_NONE);
+                entries.enable();
+            }
+        }
         requests.createBreakpointRequest(marks.methodsByName("end").get(0).location())
                 .enable();
     }
@@ -163,6 +168,7 @@ final class CallTrace {
             try (RealCluster cluster = RealCluster.of(3)
                     .configure(builder -> builder.gossipInterval(Duration.ofSeconds(5))
                             .suspicionThreshold(30)
+                            .syncInterval(Duration.ofMinutes(1))
                             .operationTimeout(Duration.ofMinutes(1))
                             .speculativeDelay(Duration.ofSeconds(30)))
                     .open()) {
