@@ -10,6 +10,7 @@ import io.kvmesh.api.KvMap;
 import io.kvmesh.api.KvRateLimiter;
 import io.kvmesh.api.KvSettings;
 import io.kvmesh.api.MapSpec;
+import io.kvmesh.api.SplitKey;
 import io.kvmesh.api.TypeRef;
 import io.kvmesh.node.Environment;
 import io.kvmesh.node.Node;
@@ -165,6 +166,11 @@ public final class KvStore implements AutoCloseable {
      */
     public KvCounter counter(String name) {
         return node.counter(Objects.requireNonNull(name, "name"));
+    }
+
+    /** A sum that outgrows one key, by its name: see {@link SplitKey}. Map {@code kv.splits} has all of them. */
+    public SplitKey splitKey(String name) {
+        return node.splitKey(Objects.requireNonNull(name, "name"));
     }
 
     /**

@@ -106,6 +106,15 @@ public interface Admin {
 
     StorageInfo storage();
 
+    /**
+     * Up to 32 keys that this member's callers have used most of late, the hottest first. A key needs some 64 calls to
+     * be listed. Writes count, and reads of single keys. Under a heavy, even load the estimates of all keys are too
+     * high.
+     */
+    default List<HotKey> hotKeys() {
+        return List.of();
+    }
+
     /** What this member waits for from others. */
     TrafficInfo traffic();
 

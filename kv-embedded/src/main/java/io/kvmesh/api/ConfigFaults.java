@@ -175,6 +175,12 @@ final class ConfigFaults {
                 span -> between("goOnAloneAfter", span, Duration.ZERO, Duration.ofDays(3_650)));
         between("repairInterval", settings.repairInterval, Duration.ofMinutes(1), Duration.ofDays(365));
         between("operationTimeout", settings.operationTimeout, Duration.ofMillis(1), Duration.ofMinutes(10));
+        between("readLease", settings.readLease, Duration.ZERO, Duration.ofMillis(500));
+        require(
+                settings.readLease.isZero()
+                        || settings.readLease.compareTo(settings.operationTimeout.dividedBy(4)) <= 0,
+                "readLease " + settings.readLease + " must not exceed a quarter of operationTimeout "
+                        + settings.operationTimeout);
         Duration delay = settings.speculativeDelay;
         if (delay != null) {
             between("speculativeDelay", delay, Duration.ofMillis(1), Duration.ofMinutes(10));
@@ -204,6 +210,7 @@ final class ConfigFaults {
         if (settings.compactionBytesPerSecond != 0) {
             between("compactionBytesPerSecond", settings.compactionBytesPerSecond, 1 << 20, 1L << 40);
         }
+        between("cacheBytes", settings.cacheBytes, 0, 1L << 40);
         between("blockBytes", settings.blockBytes, 128, 1 << 20);
         between("blockCacheBytes", settings.blockCacheBytes, 0, 1L << 40);
         between("inFlightPerPeerMax requests", settings.inFlightPerPeerMax, 1, 2_000);

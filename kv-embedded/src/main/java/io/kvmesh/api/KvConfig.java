@@ -78,6 +78,8 @@ public final class KvConfig {
     private final int logSegmentBytes;
     private final int blockBytes;
     private final long blockCacheBytes;
+    private final long cacheBytes;
+    private final Duration readLease;
     private final boolean openDamaged;
     private final int inFlightPerPeerMax;
     private final long inFlightBytesPerPeerMax;
@@ -125,6 +127,8 @@ public final class KvConfig {
         logSegmentBytes = settings.logSegmentBytes;
         blockBytes = settings.blockBytes;
         blockCacheBytes = settings.blockCacheBytes;
+        cacheBytes = settings.cacheBytes;
+        readLease = settings.readLease;
         openDamaged = settings.openDamaged;
         inFlightPerPeerMax = settings.inFlightPerPeerMax;
         inFlightBytesPerPeerMax = settings.inFlightBytesPerPeerMax;
@@ -327,6 +331,16 @@ public final class KvConfig {
 
     public long blockCacheBytes() {
         return blockCacheBytes;
+    }
+
+    /** See {@link KvSettings#cacheBytes}. */
+    public long cacheBytes() {
+        return cacheBytes;
+    }
+
+    /** See {@link KvSettings#readLease}; zero for no leases. */
+    public Duration readLease() {
+        return readLease;
     }
 
     public boolean openDamaged() {

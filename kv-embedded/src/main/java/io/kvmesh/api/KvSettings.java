@@ -78,6 +78,8 @@ public abstract class KvSettings<B extends KvSettings<B>> {
     int logSegmentBytes = 16 * 1024 * 1024;
     int blockBytes = 4 * 1024;
     long blockCacheBytes = 32L * 1024 * 1024;
+    long cacheBytes = 32L * 1024 * 1024;
+    Duration readLease = Duration.ZERO;
     boolean openDamaged;
     int inFlightPerPeerMax = 1_000;
     long inFlightBytesPerPeerMax = 32L * 1024 * 1024;
@@ -422,6 +424,36 @@ public abstract class KvSettings<B extends KvSettings<B>> {
     /** How much memory the cache of SSTable blocks may take; 0 for none. Default 32 MiB. */
     public B blockCacheBytes(long value) {
         blockCacheBytes = value;
+        return self();
+    }
+
+    /**
+     * How much memory the values of hot keys may take, of all maps together and roughly; 0 for none. Default 32 MiB. A
+     * store that is alone always uses this cache. A member uses it for {@link MapSpec#cache} and {@link #readLease}.
+     * The list of keys that it has leased to others takes up to a quarter more.
+     */
+    public B cacheBytes(long value) {
+        cacheBytes = value;
+        return self();
+    }
+
+    /**
+     * Lets this member answer quorum reads of hot keys from its cache, and still see the latest write. Replicas promise
+     * for this long to tell the member before they store a newer value. Only members with this setting give or take
+     * leases.
+     *
+     * <p>A write of a leased key takes one more round trip. If a holder does not answer, the write waits for the rest
+     * of its lease. {@code clear}, a change of the ring, and the first writes of a restarted member wait that long,
+     * too.
+     *
+     * <p>Not guaranteed: a read can be stale if both clocks of its member lose more than a sixteenth of the lease, as
+     * in a virtual machine that is frozen with its clocks. Before you shorten the lease, keep the member down for the
+     * old one.
+     *
+     * @param value up to a quarter of {@link #operationTimeout}, and 500 ms at most; zero, the default, for no leases
+     */
+    public B readLease(Duration value) {
+        readLease = Objects.requireNonNull(value, "readLease");
         return self();
     }
 

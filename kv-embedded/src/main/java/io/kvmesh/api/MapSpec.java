@@ -37,6 +37,7 @@ import java.util.regex.Pattern;
  * @param conditionalConsistency the level of this member's conditional methods, see
  *     {@link #withConditionalConsistency}
  * @param isAtomic whether the map is declared {@link #atomic()}; false for what was agreed on before
+ * @param staleness how old the answers to this member's reads at ONE may be, see {@link #cache}; zero for no cache
  */
 public record MapSpec<K, V>(
         String name,
@@ -52,7 +53,8 @@ public record MapSpec<K, V>(
         Optional<Duration> timeToLive,
         Optional<Duration> idleTime,
         ConsistencyLevel conditionalConsistency,
-        boolean isAtomic) {
+        boolean isAtomic,
+        Duration staleness) {
     public static final int BLOOM_BITS_PER_KEY_MAX = 32;
 
     private static final Duration TIME_MIN = Duration.ofMillis(1);
@@ -84,6 +86,9 @@ public record MapSpec<K, V>(
         bloomBitsPerKey.ifPresent(MapSpec::requireBloomBitsPerKey);
         timeToLive.ifPresent(span -> requireSpan(span, "a time to live"));
         idleTime.ifPresent(span -> requireSpan(span, "an idle time"));
+        if (Objects.requireNonNull(staleness, "staleness").isNegative() || staleness.compareTo(TIME_MAX) > 0) {
+            throw new IllegalArgumentException("a staleness of " + staleness + " must be between zero and 36500 days");
+        }
         Duration living = timeToLive.orElse(Duration.ZERO);
         Duration idle = idleTime.orElse(Duration.ZERO);
         if (!living.isZero() && !idle.isZero()) {
@@ -95,6 +100,40 @@ public record MapSpec<K, V>(
             throw new IllegalArgumentException("conditional methods of map '" + name + "' cannot work at "
                     + conditionalConsistency + ": they need QUORUM, LOCAL_QUORUM, EACH_QUORUM or ALL");
         }
+    }
+
+    /** A specification without a cache for reads at ONE. */
+    public MapSpec(
+            String name,
+            Class<K> keyType,
+            Class<V> valueType,
+            Type genericValueType,
+            Optional<Compaction> compaction,
+            Optional<Compression> compression,
+            OptionalInt bloomBitsPerKey,
+            Optional<ConsistencyLevel> readConsistency,
+            Optional<ConsistencyLevel> writeConsistency,
+            Optional<Boolean> sloppyQuorum,
+            Optional<Duration> timeToLive,
+            Optional<Duration> idleTime,
+            ConsistencyLevel conditionalConsistency,
+            boolean isAtomic) {
+        this(
+                name,
+                keyType,
+                valueType,
+                genericValueType,
+                compaction,
+                compression,
+                bloomBitsPerKey,
+                readConsistency,
+                writeConsistency,
+                sloppyQuorum,
+                timeToLive,
+                idleTime,
+                conditionalConsistency,
+                isAtomic,
+                Duration.ZERO);
     }
 
     /** A specification with the default level for conditional methods, which does not declare the map atomic. */
@@ -301,6 +340,22 @@ public record MapSpec<K, V>(
         return draft.spec();
     }
 
+    /**
+     * The same map, whose reads at ONE and LOCAL_ONE this member may answer from its cache, also for keys that it does
+     * not store. That holds for {@code get}, {@code getVersioned} and {@code containsKey}, blocking or not. Other
+     * levels are not affected.
+     *
+     * <p>Guaranteed: a replica gave that answer within the staleness. A write through this member, or one that reaches
+     * it as a replica, ends the entry at once. Not guaranteed: that the replica had the latest write, as always at ONE.
+     *
+     * @param chosen the staleness: up to 100 years, or zero for no cache
+     */
+    public MapSpec<K, V> cache(Duration chosen) {
+        Draft<K, V> draft = new Draft<>(this);
+        draft.staleness = chosen;
+        return draft.spec();
+    }
+
     /** Whether both name the same map with the same types. */
     public boolean isSameMap(MapSpec<?, ?> other) {
         return name.equals(other.name)
@@ -342,6 +397,7 @@ public record MapSpec<K, V>(
         private Optional<Duration> idleTime;
         private ConsistencyLevel conditionalConsistency;
         private boolean isAtomic;
+        private Duration staleness;
 
         Draft(MapSpec<K, V> spec) {
             before = spec;
@@ -355,6 +411,7 @@ public record MapSpec<K, V>(
             idleTime = spec.idleTime;
             conditionalConsistency = spec.conditionalConsistency;
             isAtomic = spec.isAtomic;
+            staleness = spec.staleness;
         }
 
         MapSpec<K, V> spec() {
@@ -372,7 +429,8 @@ public record MapSpec<K, V>(
                     timeToLive,
                     idleTime,
                     conditionalConsistency,
-                    isAtomic);
+                    isAtomic,
+                    staleness);
         }
     }
 }

@@ -102,6 +102,11 @@ public final class ByteWriter {
         return Arrays.copyOf(buffer, length);
     }
 
+    /** What was written, without a copy if it fills the array. The writer must not be used any more. */
+    public byte[] finish() {
+        return length == buffer.length ? buffer : toBytes();
+    }
+
     /** Forgets what was written and keeps the array. */
     public void reset() {
         length = 0;

@@ -4,11 +4,18 @@ import io.kvmesh.api.CodecException;
 import io.kvmesh.codec.ObjectTypes.MissingTypes;
 import io.kvmesh.codec.ScalarForms.ScalarForm;
 import io.kvmesh.codec.ScalarForms.ScalarValueCodec;
+import java.lang.invoke.MethodType;
 import java.lang.reflect.Type;
+import java.math.BigDecimal;
+import java.math.BigInteger;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeSet;
+import java.util.UUID;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -85,5 +92,22 @@ public final class Codecs {
         TreeSet<Class<?>> distinct = new TreeSet<>((a, b) -> a.getName().compareTo(b.getName()));
         distinct.addAll(missing.values());
         throw new CodecException("no codec for " + places + ": " + TypeNames.advice(distinct));
+    }
+
+    /** Whether no decoded value of a type can be changed: texts, numbers, times, enums, and records of these. */
+    public static boolean isImmutable(Class<?> type) {
+        return isImmutable(type, new HashSet<>());
+    }
+
+    private static boolean isImmutable(Class<?> type, Set<Class<?>> visited) {
+        if (type.isRecord()) {
+            return !visited.add(type)
+                    || Stream.of(type.getRecordComponents()).allMatch(part -> isImmutable(part.getType(), visited));
+        }
+        return MethodType.methodType(type).unwrap().returnType().isPrimitive()
+                || type.isEnum()
+                || List.of(String.class, UUID.class, BigInteger.class, BigDecimal.class)
+                        .contains(type)
+                || (!type.isArray() && type.getPackageName().equals("java.time"));
     }
 }

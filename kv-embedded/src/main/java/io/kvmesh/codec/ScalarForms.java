@@ -458,7 +458,7 @@ final class ScalarForms {
                 throw new CodecException(
                         "cannot encode a value of type " + form.type().getName() + ": " + e.getMessage(), e);
             }
-            return out.toBytes();
+            return out.finish();
         }
 
         @Override

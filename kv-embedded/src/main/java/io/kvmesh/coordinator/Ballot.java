@@ -2,6 +2,7 @@ package io.kvmesh.coordinator;
 
 import io.kvmesh.api.OverloadedException;
 import io.kvmesh.model.Key;
+import io.kvmesh.model.KeyOfMap;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.Version;
 import io.kvmesh.replica.Vote;
@@ -122,8 +123,6 @@ record Ballot(Version version, boolean isByClock, long clockOffsetMicros) {
                 oldest.remove();
             }
         }
-
-        private record KeyOfMap(MapId map, Key key) {}
 
         private record Given(long micros, long untilNanos) {}
     }

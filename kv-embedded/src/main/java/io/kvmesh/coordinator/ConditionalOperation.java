@@ -11,6 +11,7 @@ import io.kvmesh.coordinator.Ancestry.Fate;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
+import io.kvmesh.model.KeyOfMap;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.Version;
 import io.kvmesh.replica.Vote;
@@ -204,8 +205,8 @@ final class ConditionalOperation<R> extends Operation<R> implements WriteRound.O
                 && !isInDoubt();
     }
 
-    private KeyQueues.KeyOfMap place() {
-        return new KeyQueues.KeyOfMap(map.id(), key);
+    private KeyOfMap place() {
+        return new KeyOfMap(map.id(), key);
     }
 
     /** Begins, or waits for others of this member that change the same key. */
@@ -745,5 +746,10 @@ final class ConditionalOperation<R> extends Operation<R> implements WriteRound.O
 
     private String describe() {
         return "key " + key + " of map '" + map.name() + "'";
+    }
+
+    @Override
+    void ending() {
+        context.forgetRead(map.id(), key);
     }
 }

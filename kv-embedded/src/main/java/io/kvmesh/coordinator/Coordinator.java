@@ -1,15 +1,19 @@
 package io.kvmesh.coordinator;
 
 import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.cache.HotKeyCache;
+import io.kvmesh.cache.HotKeys;
 import io.kvmesh.coordinator.ConditionalOperation.Where;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.KeyOrder;
 import io.kvmesh.model.KeySpan;
 import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.MapId;
 import io.kvmesh.model.Version;
 import io.kvmesh.replica.ManyKeys;
 import io.kvmesh.replica.Settler;
+import io.kvmesh.runtime.Signal;
 import io.kvmesh.storage.Clearings;
 import java.util.List;
 import java.util.function.Consumer;
@@ -23,6 +27,9 @@ public final class Coordinator implements Settler {
 
     private final CoordinatorContext context;
     private final BulkCalls bulk;
+    private final HotKeyCache cache;
+    private final boolean alone;
+    private final Signal fired = new Signal();
     private volatile boolean wroteLoosely;
 
     public Coordinator(CoordinatorContext context) {
@@ -32,6 +39,9 @@ public final class Coordinator implements Settler {
     private Coordinator(CoordinatorContext context, BulkCalls bulk) {
         this.context = context;
         this.bulk = bulk;
+        this.cache = context.replica().cache();
+        this.alone = context.isAlone();
+        fired.fire();
     }
 
     /** One for atomic maps, which does not go on alone on the assumption that the other member has crashed. */
@@ -73,6 +83,95 @@ public final class Coordinator implements Settler {
     /** Whether any write has asked less than a majority, so that only this member may have it. */
     public boolean hasWrittenLoosely() {
         return wroteLoosely;
+    }
+
+    public HotKeys hotKeys() {
+        return cache.hotKeys();
+    }
+
+    /** The place of this member among all that it knows, from 0. */
+    public int ownRank() {
+        return context.view().get().members().headMap(context.self()).size();
+    }
+
+    /**
+     * What the cache has of a key, if that answers a read; else null.
+     *
+     * @param stalenessNanos how old the answer to a read at ONE may be
+     */
+    public HotKeyCache.@Nullable Entry cached(MapId map, Key key, ConsistencyLevel level, long stalenessNanos) {
+        HotKeyCache.Entry entry = isCacheable(level, stalenessNanos) ? cache.find(map, key) : null;
+        if (entry == null || !(alone || isFresh(entry, level, stalenessNanos))) {
+            return null;
+        }
+        if (entry.cell != null && entry.cell.expiryMicros() != Cell.NEVER && context.living(entry.cell) == null) {
+            return null;
+        }
+        cache.hit(map, key, entry);
+        return entry;
+    }
+
+    private boolean isCacheable(ConsistencyLevel level, long stalenessNanos) {
+        if (level.isMajority()) {
+            return alone || context.replica().usesLeases();
+        }
+        return (level == ConsistencyLevel.ONE || level == ConsistencyLevel.LOCAL_ONE) && (alone || stalenessNanos > 0);
+    }
+
+    private boolean isFresh(HotKeyCache.Entry entry, ConsistencyLevel level, long stalenessNanos) {
+        long nowNanos = context.clock().monotonicNanos();
+        return level.isMajority()
+                ? entry.level == level
+                        && entry.isLeased(nowNanos, context.clock().wallMicros())
+                : nowNanos - entry.beganNanos < stalenessNanos;
+    }
+
+    /** Ends a blocking call that had nothing to wait for. A simulation lets other threads run here. */
+    public void endCall() {
+        context.blocking().awaitInterrupted(fired, Long.MAX_VALUE);
+    }
+
+    /** Reads a key that {@link #cached} did not have, and waits for the result. May read the disk. */
+    public @Nullable Cell readMissed(MapDescriptor map, Key key, ConsistencyLevel level, long stalenessNanos) {
+        if (!alone || !isCacheable(level, stalenessNanos)) {
+            return startMissed(map, key, level, stalenessNanos, true).await();
+        }
+        cache.hotKeys().count(map.id(), key, 1);
+        long ticket = cache.ticket(map.id(), key);
+        Cell stored = stored(map, key);
+        Cell living = context.living(stored);
+        if (cache.isMissedAgain(map.id(), key) && !ReadOperation.isExpired(stored, living)) {
+            cache.put(map.id(), key, ticket, new HotKeyCache.Entry(living, level, 0, List.of()));
+        }
+        endCall();
+        return living;
+    }
+
+    /** Starts a read of a key that {@link #cached} did not have. */
+    public ReadOperation startMissed(
+            MapDescriptor map, Key key, ConsistencyLevel level, long stalenessNanos, boolean mayBlock) {
+        cache.hotKeys().count(map.id(), key, 1);
+        ReadOperation operation = new ReadOperation(context, map, key, level, deadlineFromNow());
+        if (isCacheable(level, stalenessNanos) && cache.isMissedAgain(map.id(), key)) {
+            operation.fillCache();
+        }
+        operation.start(mayBlock);
+        return operation;
+    }
+
+    /** An operation that has a cached result, so that its future completes as any other does. */
+    public ReadOperation answered(MapDescriptor map, Key key, HotKeyCache.Entry entry) {
+        ReadOperation operation = new ReadOperation(context, map, key, entry.level, 0);
+        operation.succeed(entry.cell);
+        return operation;
+    }
+
+    /** All results of reads are void. */
+    public void forgetReads() {
+        context.engine().exclusively(() -> {
+            cache.invalidateAll();
+            return null;
+        });
     }
 
     /** Starts a read in a thread that may read the disk. */
@@ -153,7 +252,11 @@ public final class Coordinator implements Settler {
             int partition = i;
             writes.add(0, () -> clear(map, partition, level, deadlineFromNow()));
         }
-        writes.finish();
+        try {
+            writes.finish();
+        } finally {
+            forgetReads();
+        }
     }
 
     private Operation<Void> clear(MapDescriptor map, int partition, ConsistencyLevel level, long deadlineNanos) {

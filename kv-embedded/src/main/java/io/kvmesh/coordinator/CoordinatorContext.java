@@ -7,7 +7,9 @@ import io.kvmesh.hint.HintedHandoff;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.HybridClock;
+import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.MapId;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.Version;
 import io.kvmesh.replica.PeerCall;
@@ -119,6 +121,13 @@ public record CoordinatorContext(
     @Nullable
     Cell living(@Nullable Cell cell) {
         return cell != null && cell.isLive(stamps.nowMicros()) ? cell : null;
+    }
+
+    /** A caller sees its own write, also where this member stores no copy of it. */
+    void forgetRead(MapId map, Key key) {
+        if (!isAlone()) {
+            replica.cache().invalidate(map, key);
+        }
     }
 
     /** To ask members about a map. Who does not know it learns it; this member learns what they know of the ring. */

@@ -1,7 +1,6 @@
 package io.kvmesh.coordinator;
 
-import io.kvmesh.model.Key;
-import io.kvmesh.model.MapId;
+import io.kvmesh.model.KeyOfMap;
 import java.util.ArrayDeque;
 import java.util.HashMap;
 import java.util.List;
@@ -17,8 +16,6 @@ import org.jspecify.annotations.Nullable;
 final class KeyQueues {
     private final Map<KeyOfMap, ArrayDeque<ConditionalOperation<?>>> waiting = new HashMap<>();
     private long begun;
-
-    record KeyOfMap(MapId map, Key key) {}
 
     /** Counts an operation that begins, of any key. What has a smaller number began earlier. */
     synchronized long begin() {

@@ -184,6 +184,7 @@ public abstract class Operation<R> extends Signal {
     }
 
     private void finish(@Nullable R value, @Nullable KvException reason) {
+        ending();
         Runnable toRun;
         boolean wasOpen;
         synchronized (this) {
@@ -205,6 +206,9 @@ public abstract class Operation<R> extends Signal {
         }
         ended();
     }
+
+    /** The operation is about to end, and nobody knows it yet. May be called more than once. */
+    void ending() {}
 
     /** The result is there, and whoever waits knows it. */
     void ended() {}

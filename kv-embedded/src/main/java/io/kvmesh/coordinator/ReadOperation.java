@@ -8,12 +8,14 @@ import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.api.StoreReadOnlyException;
 import io.kvmesh.api.UnavailableException;
 import io.kvmesh.api.WriteTimeoutException;
+import io.kvmesh.cache.HotKeyCache;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.Version;
+import io.kvmesh.replica.ReadLeases;
 import io.kvmesh.runtime.RandomSource;
 import java.util.ArrayList;
 import java.util.List;
@@ -48,6 +50,11 @@ public final class ReadOperation extends Operation<Cell> {
     private @Nullable Version contested;
     private boolean repairsTheRest;
 
+    /** Null if the result is not for the cache. Set before the start. */
+    private @Nullable Filling filling;
+
+    private record Filling(long ticket, long beganNanos, long beganMicros) {}
+
     ReadOperation(CoordinatorContext context, MapDescriptor map, Key key, ConsistencyLevel level, long deadlineNanos) {
         this(context, map, key, level, deadlineNanos, false);
     }
@@ -64,6 +71,29 @@ public final class ReadOperation extends Operation<Cell> {
         this.map = map;
         this.key = key;
         this.level = level;
+    }
+
+    /** The result is to go into the cache: at a majority, only with the leases of the replicas. */
+    void fillCache() {
+        filling = new Filling(
+                context.replica().cache().ticket(map.id(), key),
+                context.clock().monotonicNanos(),
+                context.clock().wallMicros());
+    }
+
+    boolean wantsLease() {
+        return filling != null && level.isMajority() && context.replica().usesLeases();
+    }
+
+    /** The lease that a replica has given or renewed with its answer; null if it has not. */
+    HotKeyCache.@Nullable Lease onGrant(NodeId replica, ReadLeases.Grant grant) {
+        Filling fill = filling;
+        if (fill == null || grant.termNanos() <= 0) {
+            return null;
+        }
+        HotKeyCache.Lease lease = context.replica().cache().leaseOf(replica, grant.number());
+        lease.renew(fill.beganNanos, fill.beganMicros, grant.termNanos());
+        return lease;
     }
 
     /** @param mayBlock whether the calling thread may read the disk */
@@ -116,11 +146,17 @@ public final class ReadOperation extends Operation<Cell> {
     }
 
     /** The round has the result. A value whose time is over is none. */
-    void onResult(@Nullable Cell cell) {
+    void onResult(@Nullable Cell cell, List<HotKeyCache.Lease> leases) {
         Cell living = context.living(cell);
         if (living == null && level.isMajority() && !inBackground && context.hasJustEnded(cell)) {
             settle();
             return;
+        }
+        Filling fill = filling;
+        if (fill != null && (!leases.isEmpty() || !wantsLease()) && !isExpired(cell, living)) {
+            context.replica()
+                    .cache()
+                    .put(map.id(), key, fill.ticket, new HotKeyCache.Entry(living, level, fill.beganNanos, leases));
         }
         succeed(living);
         boolean more;
@@ -233,9 +269,14 @@ public final class ReadOperation extends Operation<Cell> {
         return new StoreClosedException(describe() + " was not read: the store was closed");
     }
 
-    /** This member first, then those near it, and last those that were slow of late. */
+    /**
+     * This member first, then those near it, and last those that were slow of late. The replicas of a hot key take
+     * turns.
+     */
     private List<NodeId> preference(ReplicaPlan plan) {
-        List<NodeId> near = plan.nearFirst();
+        boolean spreads = !plan.targets().contains(context.self())
+                && context.replica().cache().hotKeys().isHot(map.id(), key);
+        List<NodeId> near = plan.nearFirst(spreads ? context.slowReplicas().nextTurn() : 0);
         List<NodeId> preferred =
                 context.slowReplicas().ordered(near, context.clock().monotonicNanos());
         int at = preferred.indexOf(context.self());
@@ -250,6 +291,11 @@ public final class ReadOperation extends Operation<Cell> {
 
     private String describe() {
         return "key " + key + " of map '" + map.name() + "' at " + level;
+    }
+
+    /** That a value is over depends on the clock, so it is not cached. */
+    static boolean isExpired(@Nullable Cell stored, @Nullable Cell living) {
+        return living == null && stored != null && !stored.isTombstone();
     }
 
     /**

@@ -2,6 +2,7 @@ package io.kvmesh.coordinator;
 
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.OverloadedException;
+import io.kvmesh.cache.HotKeyCache;
 import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.coordinator.ReplicaPlan.ReplicaGroup;
@@ -13,6 +14,7 @@ import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
 import io.kvmesh.replica.PeerCall;
+import io.kvmesh.replica.ReadLeases.Grant;
 import io.kvmesh.replica.Refusal;
 import io.kvmesh.replica.Replica;
 import io.kvmesh.replica.ReplicaMessages;
@@ -23,6 +25,7 @@ import io.kvmesh.replica.Vote;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.transport.Verb;
+import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -62,6 +65,9 @@ final class ReadRound implements FailureLog.Asker {
 
     private boolean finished;
 
+    /** The lease of each answer; null if one of them came without. */
+    private @Nullable List<HotKeyCache.Lease> leases;
+
     /**
      * @param epoch the state of the ring by which the replicas were chosen
      * @param replicas those that are alive, in the order of preference
@@ -81,6 +87,7 @@ final class ReadRound implements FailureLog.Asker {
         this.operation = operation;
         this.map = map;
         this.key = key;
+        this.leases = operation.wantsLease() ? new ArrayList<>(2) : null;
         this.epoch = epoch;
         this.ringWait = new RingWait(epoch);
         this.answers = new ReadAnswers(replicas, groups, decides);
@@ -108,12 +115,12 @@ final class ReadRound implements FailureLog.Asker {
     @Override
     public void onAnswer(NodeId from, ReplyStatus status, ByteReader payload) {
         switch (status) {
-            case ABSENT -> onVersion(from, null, null);
+            case ABSENT -> onVersion(from, null, null, grantIn(payload));
             case CELL -> {
                 Cell cell = ReplicaMessages.readCell(payload);
-                onVersion(from, cell.version(), cell);
+                onVersion(from, cell.version(), cell, grantIn(payload));
             }
-            case VERSION -> onVersion(from, ReplicaMessages.readVersion(payload), null);
+            case VERSION -> onVersion(from, ReplicaMessages.readVersion(payload), null, grantIn(payload));
             case WRITTEN -> onRepaired(from, null);
             case WRITTEN_BUT_OLDER, FORBIDDEN -> onRepaired(from, ReplicaMessages.readVersion(payload));
             default -> onNone(from, Refusal.OTHER, "answered a read with " + status);
@@ -200,8 +207,18 @@ final class ReadRound implements FailureLog.Asker {
         return failures;
     }
 
-    private void onVersion(NodeId from, @Nullable Version version, @Nullable Cell cell) {
+    private Grant grantIn(ByteReader rest) {
+        return operation.wantsLease() ? Grant.readFrom(rest) : Grant.NONE;
+    }
+
+    private void onVersion(NodeId from, @Nullable Version version, @Nullable Cell cell, Grant grant) {
+        HotKeyCache.Lease lease = operation.onGrant(from, grant);
         synchronized (this) {
+            if (leases != null && lease != null) {
+                leases.add(lease);
+            } else {
+                leases = null;
+            }
             answers.answered(from, version, cell);
         }
         if (version != null && !context.stamps().isTooFarAhead(version.timestampMicros())) {
@@ -212,6 +229,7 @@ final class ReadRound implements FailureLog.Asker {
 
     private void onRepaired(NodeId from, @Nullable Version against) {
         synchronized (this) {
+            leases = null;
             answers.repaired(from, against);
         }
         advance();
@@ -225,6 +243,7 @@ final class ReadRound implements FailureLog.Asker {
         boolean complete = false;
         boolean contested = false;
         boolean quiet;
+        List<HotKeyCache.Lease> leased;
         synchronized (this) {
             if (answers.hasQuorum()) {
                 toFetch = finished ? null : answers.claimFetch();
@@ -236,6 +255,7 @@ final class ReadRound implements FailureLog.Asker {
                 }
             }
             result = answers.newest();
+            leased = complete && leases != null ? List.copyOf(leases) : List.of();
             quiet = finished && answers.isQuiet() && !ringWait.isWaiting();
         }
         if (toFetch != null) {
@@ -248,7 +268,7 @@ final class ReadRound implements FailureLog.Asker {
             if (call != null) {
                 context.speculativeDelay().record(context.clock().monotonicNanos() - beganNanos);
             }
-            operation.onResult(result);
+            operation.onResult(result, leased);
         } else if (contested) {
             operation.onContested(result);
         }
@@ -268,19 +288,24 @@ final class ReadRound implements FailureLog.Asker {
     private void ask(NodeId replica, Verb verb) {
         PeerCall to = call();
         if (to != null) {
-            ByteWriter request = to.newRequest(verb, ReplicaMessages.headBytes(key));
+            ByteWriter request = to.newRequest(verb, ReplicaMessages.headBytes(key) + 1);
             ReplicaMessages.putHead(request, epoch, map, key);
+            if (operation.wantsLease()) {
+                request.putByte(1);
+            }
             to.ask(replica, request);
         }
     }
 
     private void readLocally(boolean mayBlock) {
         try {
+            Grant grant =
+                    operation.wantsLease() ? context.replica().grantLease(map.id(), key, context.self()) : Grant.NONE;
             Cell cell = mayBlock
                     ? context.engine().read(map.id(), key)
                     : context.engine().readResident(map.id(), key);
             if (!StorageEngine.needsDisk(cell)) {
-                onReadHere(cell);
+                onReadHere(cell, grant);
             } else if (!context.scheduler().offer(Lane.READ, () -> readLocally(true))) {
                 onNone(context.self(), Refusal.OVERLOADED, "the read lane is full");
             }
@@ -290,10 +315,10 @@ final class ReadRound implements FailureLog.Asker {
     }
 
     /** The fence is asked now: what this member gave away meanwhile it may not have had any more. */
-    private void onReadHere(@Nullable Cell cell) {
+    private void onReadHere(@Nullable Cell cell, Grant grant) {
         Verdict verdict = context.replica().fence().admitRead(key.partition(), epoch);
         if (verdict == Verdict.SERVED) {
-            onVersion(context.self(), cell == null ? null : cell.version(), cell);
+            onVersion(context.self(), cell == null ? null : cell.version(), cell, grant);
         } else {
             onNotAdmitted(verdict);
         }

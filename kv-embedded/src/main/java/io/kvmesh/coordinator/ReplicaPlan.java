@@ -9,6 +9,7 @@ import io.kvmesh.model.RingEpoch;
 import io.kvmesh.ring.Ring;
 import io.kvmesh.ring.RingMember;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
 import java.util.TreeMap;
@@ -194,16 +195,24 @@ final class ReplicaPlan {
 
     /** The targets, those in the data centre of this member before the others. */
     List<NodeId> nearFirst() {
+        return nearFirst(0);
+    }
+
+    /** @param turn by how many places the near ones are rotated */
+    List<NodeId> nearFirst(int turn) {
         String here = view.dataCenter();
-        if (here == null || view.ring().replication().byDataCenter().size() <= 1) {
+        boolean allAreNear =
+                here == null || view.ring().replication().byDataCenter().size() <= 1;
+        if (allAreNear && turn == 0) {
             return targets;
         }
         List<NodeId> ordered = new ArrayList<>(targets.size());
         List<NodeId> far = new ArrayList<>(targets.size());
         for (NodeId replica : targets) {
             RingMember member = view.ring().member(replica);
-            (member != null && member.dataCenter().equals(here) ? ordered : far).add(replica);
+            (allAreNear || (member != null && member.dataCenter().equals(here)) ? ordered : far).add(replica);
         }
+        Collections.rotate(ordered, turn);
         ordered.addAll(far);
         return ordered;
     }

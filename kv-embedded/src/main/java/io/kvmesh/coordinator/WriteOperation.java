@@ -386,4 +386,9 @@ public final class WriteOperation extends Operation<Void> implements WriteRound.
                         + last.failures().describe(view);
         return describe() + " may or may not be written: " + reason + state + ". Writing it again is safe.";
     }
+
+    @Override
+    void ending() {
+        context.forgetRead(map.id(), key);
+    }
 }

@@ -183,8 +183,7 @@ final class DistributedAsyncKvMap<K, V> implements AsyncKvMap<K, V> {
     }
 
     private <T extends @Nullable Object> CompletableFuture<T> read(Key key, Function<@Nullable Cell, T> decoder) {
-        return begin(() -> state.readAsync(key, levels.read(), state.deadlineFromNow())
-                .toFuture(cell -> decoder.apply(state.used(key, cell))));
+        return begin(() -> state.getAsync(key, levels).toFuture(cell -> decoder.apply(state.used(key, cell))));
     }
 
     private CompletableFuture<Void> write(Key key, byte @Nullable [] encoded) {

@@ -68,18 +68,12 @@ public final class DistributedKvMap<K, V> extends AbstractMap<K, V> implements K
 
     @Override
     public @Nullable V get(Object key) {
-        Key storageKey = state.keyOfObject(key);
-        return state.found(state.used(
-                storageKey,
-                state.read(storageKey, levels.read(), state.deadlineFromNow()).await()));
+        return state.get(state.keyOfObject(key), levels);
     }
 
     @Override
     public @Nullable Versioned<V> getVersioned(K key) {
-        Key storageKey = state.key(key);
-        return state.foundVersioned(state.used(
-                storageKey,
-                state.read(storageKey, levels.read(), state.deadlineFromNow()).await()));
+        return state.foundVersioned(state.use(state.key(key), levels));
     }
 
     @Override
@@ -90,12 +84,7 @@ public final class DistributedKvMap<K, V> extends AbstractMap<K, V> implements K
 
     @Override
     public boolean containsKey(Object key) {
-        Key storageKey = state.keyOfObject(key);
-        return state.used(
-                        storageKey,
-                        state.read(storageKey, levels.read(), state.deadlineFromNow())
-                                .await())
-                != null;
+        return state.use(state.keyOfObject(key), levels) != null;
     }
 
     @Override

@@ -12,13 +12,15 @@ import java.util.concurrent.TimeUnit;
  *
  * @param conditional of methods that depend on the value before
  * @param timeToLiveMicros {@link Cell#NEVER} for no end, {@link #AS_THE_MAP_SAYS} for the map's own
+ * @param stalenessNanos how old the answer to a read at ONE may be
  */
 public record Levels(
         ConsistencyLevel read,
         ConsistencyLevel write,
         ConsistencyLevel conditional,
         Quorum writeQuorum,
-        long timeToLiveMicros) {
+        long timeToLiveMicros,
+        long stalenessNanos) {
     public static final long AS_THE_MAP_SAYS = -1;
 
     private static final Duration TIME_TO_LIVE_MIN = Duration.ofMillis(1);
@@ -36,7 +38,7 @@ public record Levels(
     }
 
     Levels with(ConsistencyLevel newRead, ConsistencyLevel newWrite) {
-        return new Levels(newRead, newWrite, conditional, writeQuorum, timeToLiveMicros);
+        return new Levels(newRead, newWrite, conditional, writeQuorum, timeToLiveMicros, stalenessNanos);
     }
 
     Levels withTimeToLive(Duration timeToLive) {
@@ -45,7 +47,13 @@ public record Levels(
             throw new IllegalArgumentException("a time to live of " + timeToLive + " must be between "
                     + TIME_TO_LIVE_MIN + " and " + TIME_TO_LIVE_MAX.toDays() + " days, or zero for no end");
         }
-        return new Levels(read, write, conditional, writeQuorum, TimeUnit.NANOSECONDS.toMicros(timeToLive.toNanos()));
+        return new Levels(
+                read,
+                write,
+                conditional,
+                writeQuorum,
+                TimeUnit.NANOSECONDS.toMicros(timeToLive.toNanos()),
+                stalenessNanos);
     }
 
     @Override

@@ -5,6 +5,8 @@ import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.MapSpec;
 import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.api.Versioned;
+import io.kvmesh.cache.HotKeyCache;
+import io.kvmesh.codec.Codecs;
 import io.kvmesh.codec.KeyCodec;
 import io.kvmesh.codec.ValueCodec;
 import io.kvmesh.coordinator.BulkCalls;
@@ -51,6 +53,7 @@ public final class MapState<K, V> {
     private final Coordinator coordinator;
     private final Coordinator certain;
     private final HybridClock clock;
+    private final boolean sharesValues;
     private final int keyBytesMax;
     private final int valueBytesMax;
     private final BooleanSupplier closed;
@@ -87,6 +90,7 @@ public final class MapState<K, V> {
         this.keyBytesMax = keyBytesMax;
         this.valueBytesMax = valueBytesMax;
         this.closed = closed;
+        this.sharesValues = Codecs.isImmutable(spec.valueType());
         this.changing = new ThreadLocal<>();
         StackRoom.requireFirst();
     }
@@ -142,22 +146,26 @@ public final class MapState<K, V> {
     @Nullable
     Cell used(Key key, @Nullable Cell cell) {
         long idleMicros = agreement.idleMicros();
-        if (idleMicros != Cell.NEVER && cell != null && cell.expiryMicros() != Cell.NEVER && isLive(cell)) {
-            long leftMicros = cell.expiryMicros() - clock.nowMicros();
-            if (leftMicros < idleMicros - idleMicros / IDLE_PARTS) {
-                // Nobody waits for it. If it fails, the next read tries it again.
-                coordinator()
-                        .changeAsync(
-                                descriptor,
-                                key,
-                                ConsistencyLevel.EACH_QUORUM,
-                                present -> present != null && present.version().equals(cell.version())
-                                        ? Step.write(present.value(), null, idleMicros)
-                                        : Step.keep(null),
-                                coordinator.deadlineFromNow());
-            }
+        if (cell != null && isToBeRenewed(cell, idleMicros)) {
+            // Nobody waits for it. If it fails, the next read tries it again.
+            coordinator()
+                    .changeAsync(
+                            descriptor,
+                            key,
+                            ConsistencyLevel.EACH_QUORUM,
+                            present -> present != null && present.version().equals(cell.version())
+                                    ? Step.write(present.value(), null, idleMicros)
+                                    : Step.keep(null),
+                            coordinator.deadlineFromNow());
         }
         return cell;
+    }
+
+    private boolean isToBeRenewed(Cell cell, long idleMicros) {
+        return idleMicros != Cell.NEVER
+                && cell.expiryMicros() != Cell.NEVER
+                && isLive(cell)
+                && cell.expiryMicros() - clock.nowMicros() < idleMicros - idleMicros / IDLE_PARTS;
     }
 
     /** See {@link Coordinator#stored}. */
@@ -166,7 +174,7 @@ public final class MapState<K, V> {
         return decode(coordinator.stored(descriptor, key(key)));
     }
 
-    MapId id() {
+    public MapId id() {
         return descriptor.id();
     }
 
@@ -251,7 +259,7 @@ public final class MapState<K, V> {
                         value, cell.version().timestampMicros(), cell.version().toString());
     }
 
-    K decodeKey(Key key) {
+    public K decodeKey(Key key) {
         return keyCodec.decode(key.bytes(), Key.PARTITION_BYTES, key.length() - Key.PARTITION_BYTES);
     }
 
@@ -279,6 +287,52 @@ public final class MapState<K, V> {
         return coordinator.deadlineFromNow();
     }
 
+    /** The value of a key. One that nobody can change is decoded once for all callers. */
+    @Nullable
+    V get(Key key, Levels levels) {
+        HotKeyCache.Entry entry = cached(key, levels);
+        Cell cell = use(key, levels, entry);
+        if (entry == null || !sharesValues) {
+            return found(cell);
+        }
+        Object decoded = entry.decoded;
+        if (!spec.valueType().isInstance(decoded)) {
+            decoded = found(cell);
+            entry.decoded = decoded;
+        }
+        return spec.valueType().cast(decoded);
+    }
+
+    /** The living cell of a key, for a caller that uses it. */
+    @Nullable
+    Cell use(Key key, Levels levels) {
+        return use(key, levels, cached(key, levels));
+    }
+
+    private @Nullable Cell use(Key key, Levels levels, HotKeyCache.@Nullable Entry entry) {
+        if (entry == null) {
+            return used(key, coordinator().readMissed(descriptor, key, levels.read(), levels.stalenessNanos()));
+        }
+        coordinator.endCall();
+        return used(key, entry.cell);
+    }
+
+    /** Starts a read that the cache may answer. */
+    ReadOperation getAsync(Key key, Levels levels) {
+        HotKeyCache.Entry entry = cached(key, levels);
+        return entry == null
+                ? coordinator().startMissed(descriptor, key, levels.read(), levels.stalenessNanos(), false)
+                : coordinator.answered(descriptor, key, entry);
+    }
+
+    private HotKeyCache.@Nullable Entry cached(Key key, Levels levels) {
+        requireOpen();
+        requireForReads(levels.read());
+        HotKeyCache.Entry entry = coordinator.cached(id(), key, levels.read(), levels.stalenessNanos());
+        // Each hit would begin a write, far faster than the first one ends.
+        return entry != null && entry.cell != null && isToBeRenewed(entry.cell, agreement.idleMicros()) ? null : entry;
+    }
+
     ReadOperation read(Key key, ConsistencyLevel level, long deadlineNanos) {
         requireOpen();
         requireForReads(level);
@@ -302,6 +356,7 @@ public final class MapState<K, V> {
         long deadlineNanos = deadlineFromNow();
         requireForReads(level);
         requireNotChanging(key);
+        coordinator.hotKeys().count(id(), key, 1);
         Changing outer = changing.get();
         changing.set(new Changing(key, outer));
         try {
@@ -309,11 +364,7 @@ public final class MapState<K, V> {
                     .change(descriptor, key, changes, function, deadlineNanos)
                     .await();
         } finally {
-            if (outer == null) {
-                changing.remove();
-            } else {
-                changing.set(outer);
-            }
+            changing.set(outer);
         }
     }
 
@@ -323,6 +374,7 @@ public final class MapState<K, V> {
         long deadlineNanos = deadlineFromNow();
         requireForReads(level);
         requireNotChanging(key);
+        coordinator.hotKeys().count(id(), key, 1);
         return coordinator().changeAsync(descriptor, key, changes, function, deadlineNanos);
     }
 
@@ -374,6 +426,7 @@ public final class MapState<K, V> {
     WriteOperation write(Key key, byte @Nullable [] value, Levels levels, long deadlineNanos) {
         requireOpen();
         requireNotChanging(key);
+        coordinator.hotKeys().count(id(), key, 1);
         if (agreement.atomic() && (!levels.write().isMajority() || levels.writeQuorum() == Quorum.SLOPPY)) {
             throw notAtomic(levels.toString(), "a strict majority");
         }

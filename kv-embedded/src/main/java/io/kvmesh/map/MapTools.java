@@ -3,14 +3,18 @@ package io.kvmesh.map;
 import io.kvmesh.api.KvCounter;
 import io.kvmesh.api.KvLock;
 import io.kvmesh.api.KvRateLimiter;
+import io.kvmesh.api.SplitKey;
 import io.kvmesh.api.StoreException;
 import io.kvmesh.coordinator.Step;
 import io.kvmesh.runtime.Blocking;
 import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.Signal;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
+import java.util.function.IntSupplier;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -21,6 +25,9 @@ public final class MapTools {
     private static final Duration SPAN_MIN = Duration.ofMillis(1);
     private static final Duration SPAN_MAX = Duration.ofDays(365);
     private static final long RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
+
+    /** Into how many keys a split key is cut. Stored sums depend on it, so it can only grow. */
+    private static final int SPLIT_PARTS = 64;
 
     private final Clock clock;
     private final Blocking blocking;
@@ -42,6 +49,31 @@ public final class MapTools {
 
     public KvCounter counter(DistributedKvMap<String, Long> counters, String name) {
         return new Counter(counters, name);
+    }
+
+    /**
+     * A sum by its name. Each member keeps to one part: its own callers share rounds, and it has no rival for ballots.
+     *
+     * @param parts has {@code name#0} and so on
+     * @param rank differs from member to member as a rule
+     */
+    public SplitKey splitKey(DistributedKvMap<String, Long> parts, String name, IntSupplier rank) {
+        return new SplitKey() {
+            @Override
+            public void add(long delta) {
+                parts.merge(name + "#" + rank.getAsInt() % SPLIT_PARTS, delta, Long::sum);
+            }
+
+            @Override
+            public long sum() {
+                List<String> keys = IntStream.range(0, SPLIT_PARTS)
+                        .mapToObj(part -> name + "#" + part)
+                        .toList();
+                return parts.getAll(keys).values().stream()
+                        .mapToLong(Long::longValue)
+                        .sum();
+            }
+        };
     }
 
     /**

@@ -350,6 +350,11 @@ public final class Membership implements PeerSessions.Listener {
          */
         boolean isNothingLeft(RingEpoch state);
 
+        /** Whether no answer that this member gave under the present state of the ring has to stay true any more. */
+        default boolean mayLeaveState() {
+            return true;
+        }
+
         /** Another view is about to be published: requests must be judged by it before anybody acts by it. */
         void beforeView(ClusterView view);
 

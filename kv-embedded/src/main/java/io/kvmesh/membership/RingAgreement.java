@@ -96,6 +96,10 @@ final class RingAgreement {
 
     /** Time has passed, in which members may have gone missing. */
     void tick() {
+        if (store.adoptDeferred()) {
+            proposer.abandon();
+            onNews();
+        }
         if (rollCall.isStopping()) {
             proposer.hurry();
         }

@@ -102,7 +102,7 @@ final class RingPlanner {
     /** Looks whether there is something to propose. */
     void look() {
         RingState state = store.state();
-        if (state == null || proposer.isBusy()) {
+        if (state == null || proposer.isBusy() || store.hasDeferred()) {
             return;
         }
         // Whoever comes back was not gone, and must not be taken out when it is away again some day.

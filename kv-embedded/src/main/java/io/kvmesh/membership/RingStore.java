@@ -41,6 +41,9 @@ final class RingStore {
     /** Whether this member is without a seat and has handed over what it had. */
     private boolean free;
 
+    /** A decided state that waits for the end of read leases. */
+    private @Nullable RingState deferred;
+
     RingStore(MembershipSeams seams, Roster roster, ViewBuilder views, MemberRecords records) {
         this.seams = seams;
         this.roster = roster;
@@ -91,8 +94,23 @@ final class RingStore {
         if (!later && !first && !gives(known, next)) {
             return false;
         }
+        if (known != null && known.isServing() && !seams.listener().mayLeaveState()) {
+            deferred = next;
+            return false;
+        }
         RingViews rings = views.rings().then(next);
         return hasRoom(rings) && take(known, next, rings, false);
+    }
+
+    boolean hasDeferred() {
+        return deferred != null;
+    }
+
+    /** Returns whether a state that had to wait is taken over now. */
+    boolean adoptDeferred() {
+        RingState waiting = deferred;
+        deferred = null;
+        return waiting != null && adopt(waiting);
     }
 
     /**
@@ -103,7 +121,8 @@ final class RingStore {
     boolean moveTo(RingState older) {
         RingState known = state();
         Invariants.check(known != null && older.isOlderThan(known), "a member goes to an older ring only");
-        return take(known, older, views.rings().then(older), true);
+        return seams.listener().mayLeaveState()
+                && take(known, older, views.rings().then(older), true);
     }
 
     private boolean take(@Nullable RingState known, RingState next, RingViews rings, boolean moves) {

@@ -14,6 +14,9 @@ public final class Key implements Comparable<Key> {
 
     private final byte[] bytes;
 
+    /** 0 until it is asked for. Threads that race compute the same. */
+    private int hash;
+
     private Key(byte[] bytes) {
         this.bytes = bytes;
     }
@@ -64,7 +67,12 @@ public final class Key implements Comparable<Key> {
 
     @Override
     public int hashCode() {
-        return Arrays.hashCode(bytes);
+        int known = hash;
+        if (known == 0) {
+            known = Arrays.hashCode(bytes);
+            hash = known;
+        }
+        return known;
     }
 
     /** The bytes in hexadecimal, the partition set apart: {@code 00a1:75736572}. */

@@ -1,11 +1,13 @@
 package io.kvmesh.node;
 
 import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.api.HotKey;
 import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.MapSpec;
 import io.kvmesh.api.MapSpecMismatchException;
 import io.kvmesh.api.StoreClosedException;
+import io.kvmesh.cache.HotKeys;
 import io.kvmesh.codec.Codecs;
 import io.kvmesh.codec.KeyCodec;
 import io.kvmesh.codec.ValueCodec;
@@ -23,6 +25,7 @@ import io.kvmesh.model.MapId;
 import io.kvmesh.ring.Partitioner;
 import io.kvmesh.storage.Clearings;
 import io.kvmesh.storage.StorageEngine;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
 import java.util.TreeMap;
@@ -128,7 +131,8 @@ final class MapRegistry {
                         write,
                         spec.conditionalConsistency(),
                         sloppy ? Quorum.SLOPPY : Quorum.STRICT,
-                        Levels.AS_THE_MAP_SAYS));
+                        Levels.AS_THE_MAP_SAYS,
+                        spec.staleness().toNanos()));
     }
 
     /**
@@ -202,6 +206,23 @@ final class MapRegistry {
         if (OWN.contains(name)) {
             throw new IllegalArgumentException("map '" + name + "' is the store's own; take another name");
         }
+    }
+
+    /** Of the maps that are open. */
+    synchronized List<HotKey> hotKeys() {
+        List<HotKey> found = new ArrayList<>();
+        for (HotKeys.Counted hot : coordinator.hotKeys().hottest()) {
+            maps.forEach((name, state) -> {
+                if (state.id().equals(hot.key().map()) && !OWN.contains(name)) {
+                    found.add(new HotKey(name, state.decodeKey(hot.key().key()), hot.calls()));
+                }
+            });
+        }
+        return List.copyOf(found);
+    }
+
+    void forgetReads() {
+        coordinator.forgetReads();
     }
 
     /** Where a key of an open map lies. */

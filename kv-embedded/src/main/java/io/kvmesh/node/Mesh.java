@@ -32,6 +32,7 @@ import io.kvmesh.repair.RepairHistory;
 import io.kvmesh.repair.RepairHistory.ForgettableDeletions;
 import io.kvmesh.repair.RepairSeams;
 import io.kvmesh.replica.MapLists;
+import io.kvmesh.replica.ReadLeases;
 import io.kvmesh.replica.Replica;
 import io.kvmesh.replica.ReplicaService;
 import io.kvmesh.replica.RingFence;
@@ -172,6 +173,10 @@ final class Mesh implements Membership.Listener {
         briefings = new Briefings(repairSeams, this::isReady, membership::onAttendanceNews);
         new MapLists(engine, fence).register(messenger);
         new ReplicaService(engine, stamps, environment.scheduler(), replica).register(messenger);
+        if (!config.readLease().isZero()) {
+            replica.useLeases(
+                    new ReadLeases(config, engine, replica, messenger, environment.clock(), environment.scheduler()));
+        }
         damageRepair = new DamageRepair(repairSeams);
         handoff = newHandoff(engine, stamps, replica);
         antiEntropy = newAntiEntropy(engine, stamps);
@@ -442,6 +447,11 @@ final class Mesh implements Membership.Listener {
                 .or(rebuild::progress)
                 .or(givingUp::hindrance)
                 .orElse("");
+    }
+
+    @Override
+    public boolean mayLeaveState() {
+        return repairSeams.replica().drainLeases();
     }
 
     @Override

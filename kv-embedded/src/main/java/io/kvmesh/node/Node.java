@@ -9,6 +9,7 @@ import io.kvmesh.api.KvLock;
 import io.kvmesh.api.KvMap;
 import io.kvmesh.api.KvRateLimiter;
 import io.kvmesh.api.MapSpec;
+import io.kvmesh.api.SplitKey;
 import io.kvmesh.api.StoreException;
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.coordinator.Coordinator;
@@ -78,7 +79,7 @@ public final class Node implements AutoCloseable {
         Clock clock = environment.clock();
 
         HybridClock stamps = new HybridClock(clock, engine.timestampMicrosMax());
-        Replica replica = new Replica(engine, new RingFence(), clock);
+        Replica replica = new Replica(engine, new RingFence(), clock, config.cacheBytes());
         Messenger messenger;
         Supplier<ClusterView> view;
         RingNews news;
@@ -119,6 +120,7 @@ public final class Node implements AutoCloseable {
         admin = new NodeAdmin(
                 engine,
                 mesh,
+                maps,
                 health,
                 new RingAdmin(view, mesh, maps, closed::get),
                 new NodeCopies(environment, engine::copies, () -> knownMembers(config)));
@@ -200,6 +202,10 @@ public final class Node implements AutoCloseable {
         return tools.counter(toolMap("kv.counters", Long.class), name);
     }
 
+    public SplitKey splitKey(String name) {
+        return tools.splitKey(toolMap("kv.splits", Long.class), name, coordinator::ownRank);
+    }
+
     public KvRateLimiter rateLimiter(String name, int permits, Duration span) {
         return tools.limiter(toolMap("kv.limits", Long.class), name, permits, span);
     }
@@ -230,6 +236,7 @@ public final class Node implements AutoCloseable {
             if (mesh != null) {
                 mesh.close(coordinator);
             }
+            engine.flushBeforeClose();
         } finally {
             try {
                 engine.close();

@@ -4,6 +4,7 @@ import io.kvmesh.api.Admin;
 import io.kvmesh.api.BackupInfo;
 import io.kvmesh.api.Health;
 import io.kvmesh.api.HintsInfo;
+import io.kvmesh.api.HotKey;
 import io.kvmesh.api.MemberInfo;
 import io.kvmesh.api.RepairInfo;
 import io.kvmesh.api.RepairResult;
@@ -38,13 +39,21 @@ final class NodeAdmin implements Admin {
     private final StorageEngine engine;
     private final NodeCopies copies;
     private final @Nullable Mesh mesh;
+    private final MapRegistry maps;
     private final HealthCheck health;
     private final RingAdmin ring;
 
     /** @param mesh null in a store that is alone */
-    NodeAdmin(StorageEngine engine, @Nullable Mesh mesh, HealthCheck health, RingAdmin ring, NodeCopies copies) {
+    NodeAdmin(
+            StorageEngine engine,
+            @Nullable Mesh mesh,
+            MapRegistry maps,
+            HealthCheck health,
+            RingAdmin ring,
+            NodeCopies copies) {
         this.engine = engine;
         this.mesh = mesh;
+        this.maps = maps;
         this.health = health;
         this.ring = ring;
         this.copies = copies;
@@ -111,6 +120,11 @@ final class NodeAdmin implements Admin {
     }
 
     @Override
+    public List<HotKey> hotKeys() {
+        return maps.hotKeys();
+    }
+
+    @Override
     public StorageInfo storage() {
         return engine.info();
     }
@@ -137,6 +151,7 @@ final class NodeAdmin implements Admin {
             List<KeySpan> spans = engine.damages().spans(damage);
             if (!spans.isEmpty() && giveUp(damage, spans)) {
                 LOG.warn("What only table {} had and cannot be read is given up, as was asked for", damage.tableId());
+                maps.forgetReads();
                 count++;
             }
         }

@@ -4,6 +4,7 @@ import io.kvmesh.api.OverloadedException;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.HybridClock;
 import io.kvmesh.model.Key;
+import io.kvmesh.model.KeyOfMap;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.Mutation;
 import io.kvmesh.model.RingEpoch;
@@ -74,8 +75,6 @@ final class Ballots {
     private long floorOfAllMicros = NONE;
 
     private final BiFunction<MapId, Integer, @Nullable Version> cleared;
-
-    record KeyOfMap(MapId map, Key key) {}
 
     /** @param cleared until which version a partition of a map was cleared; null if it never was */
     Ballots(BiFunction<MapId, Integer, @Nullable Version> cleared) {

@@ -2,14 +2,16 @@ package io.kvmesh.replica;
 
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.OverloadedException;
+import io.kvmesh.cache.HotKeyCache;
 import io.kvmesh.model.HybridClock;
 import io.kvmesh.model.Key;
+import io.kvmesh.model.KeyOfMap;
 import io.kvmesh.model.KeySpan;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.Mutation;
+import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
-import io.kvmesh.replica.Ballots.KeyOfMap;
 import io.kvmesh.replica.RingFence.Verdict;
 import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.Scheduler;
@@ -41,8 +43,19 @@ public final class Replica {
     private final Ballots ballots;
     private final WriteGate plainWrites;
     private final Turns turns;
+    private final HotKeyCache cache;
 
+    /** Null if this member neither gives leases nor asks for them. */
+    private volatile @Nullable ReadLeases leases;
+
+    /** One whose member caches nothing. */
     public Replica(StorageEngine engine, RingFence fence, Clock clock) {
+        this(engine, fence, clock, 0);
+    }
+
+    public Replica(StorageEngine engine, RingFence fence, Clock clock, long cacheBytes) {
+        this.cache = new HotKeyCache(cacheBytes, clock);
+        engine.watchWrites(cache);
         this.engine = engine;
         this.fence = fence;
         this.clock = clock;
@@ -69,6 +82,34 @@ public final class Replica {
         return fence;
     }
 
+    /** What this member has read. Each cell that is stored here removes the entry of its key. */
+    public HotKeyCache cache() {
+        return cache;
+    }
+
+    /** To be called before anybody can ask. */
+    public void useLeases(ReadLeases newLeases) {
+        leases = newLeases;
+    }
+
+    public boolean usesLeases() {
+        return leases != null;
+    }
+
+    /** See {@link ReadLeases#grant}. */
+    public ReadLeases.Grant grantLease(MapId map, Key key, NodeId holder) {
+        ReadLeases given = leases;
+        return given == null
+                ? ReadLeases.Grant.NONE
+                : engine.exclusively(() -> given.grant(new KeyOfMap(map, key), holder));
+    }
+
+    /** See {@link ReadLeases#drain}. */
+    public boolean drainLeases() {
+        ReadLeases given = leases;
+        return given == null || engine.exclusively(given::drain);
+    }
+
     /**
      * Stores a cell, if the ring and all promises admit it. If the key has a newer cell the vote does not stand. The
      * callback is told of all that, and of what the engine refuses.
@@ -77,14 +118,22 @@ public final class Replica {
      */
     public void vote(RingEpoch asked, Mutation mutation, Vote vote, VoteCallback callback) {
         WriteGate gate = vote.isPlain() ? plainWrites : admitted -> ballots.admits(admitted, vote);
+        ReadLeases given = leases;
+        LeaseGate leased = given == null ? null : new LeaseGate(given, gate);
         try {
             Verdict verdict = fence.write(asked, mutation.key().partition(), () -> {
-                if (!engine.writeIf(mutation, gate, counting(asked, mutation, vote, callback))) {
+                boolean isTaken = engine.writeIf(
+                        mutation, leased == null ? gate : leased, counting(asked, mutation, vote, callback));
+                if (!isTaken && (leased == null || !leased.heldBack)) {
                     callback.onForbidden(engine.exclusively(() -> ballots.greatest(mutation.map(), mutation.key())));
                 }
             });
             if (verdict != Verdict.SERVED) {
                 callback.onNotAdmitted(verdict);
+            } else if (leased != null && leased.heldBack) {
+                // To its coordinator this is a write that takes longer on its way.
+                leased.leases.endFor(mutation, () -> vote(asked, mutation, vote, callback));
+                return;
             }
         } catch (KvException e) {
             callback.onFailed(e);
@@ -133,9 +182,19 @@ public final class Replica {
      */
     public void copyAll(List<Mutation> cells, WriteCallback callback) {
         long nowMicros = clock.wallMicros();
-        if (!engine.writeAllIf(cells, cell -> ballots.admitsCopy(cell, nowMicros), callback)) {
-            throw new OverloadedException("a key that is copied is being changed; retry after a pause");
+        if (!engine.writeAllIf(cells, cell -> isUnleased(cell) && ballots.admitsCopy(cell, nowMicros), callback)) {
+            throw new OverloadedException("a key that is copied is being changed or leased; retry after a pause");
         }
+    }
+
+    /** A page has too many keys to end their leases one by one. They run out before it comes again. */
+    private boolean isUnleased(Mutation copy) {
+        ReadLeases given = leases;
+        if (given == null || !given.holdBack(new KeyOfMap(copy.map(), copy.key()))) {
+            return true;
+        }
+        given.pause();
+        return false;
     }
 
     /**
@@ -210,5 +269,23 @@ public final class Replica {
             ballots.raiseFloor(floorMicros);
             return null;
         });
+    }
+
+    /** Keeps one write from the promises while a lease is in its way. Used by the writing thread. */
+    private static final class LeaseGate implements WriteGate {
+        final ReadLeases leases;
+        final WriteGate promises;
+        boolean heldBack;
+
+        LeaseGate(ReadLeases leases, WriteGate promises) {
+            this.leases = leases;
+            this.promises = promises;
+        }
+
+        @Override
+        public boolean admits(Mutation mutation) {
+            heldBack = leases.holdBack(new KeyOfMap(mutation.map(), mutation.key()));
+            return !heldBack && promises.admits(mutation);
+        }
     }
 }

@@ -63,12 +63,9 @@ public final class ReplicaService {
     public void register(Messenger messenger) {
         messenger.handle(Verb.REPLICA_WRITE, this::onWrite);
         messenger.handle(Verb.CARRIED_WRITE, this::onCarriedWrite);
+        messenger.handle(Verb.REPLICA_READ, (request, payload) -> onKeyRead(request, payload, this::readCell));
         messenger.handle(
-                Verb.REPLICA_READ,
-                (request, payload) -> onRead(request, ReplicaMessages.readHead(payload), this::readCell));
-        messenger.handle(
-                Verb.REPLICA_READ_VERSION,
-                (request, payload) -> onRead(request, ReplicaMessages.readHead(payload), this::readVersion));
+                Verb.REPLICA_READ_VERSION, (request, payload) -> onKeyRead(request, payload, this::readVersion));
         messenger.handle(Verb.PROMISE, this::onPromise);
         messenger.handle(Verb.REPLICA_PAGE, pages::onPage);
         messenger.handle(Verb.SCAN, pages::onScan);
@@ -138,6 +135,21 @@ public final class ReplicaService {
                 return promise == null ? null : Replies.promise(asked, promise);
             });
         }
+    }
+
+    /** A byte behind the key asks for a lease, which then follows the answer. */
+    private void onKeyRead(InboundRequest request, ByteReader payload, Answer answer) {
+        Head head = ReplicaMessages.readHead(payload);
+        if (payload.remaining() == 0) {
+            onRead(request, head, answer);
+            return;
+        }
+        ReadLeases.Grant grant =
+                replica.grantLease(head.of().map(), head.key(), request.from().node());
+        onRead(request, head, (asked, key, residentOnly) -> {
+            ByteWriter reply = answer.read(asked, key, residentOnly);
+            return reply == null ? null : reply.putLong(grant.number()).putLong(grant.termNanos());
+        });
     }
 
     private void onRead(InboundRequest request, Head head, Answer answer) {

@@ -1,7 +1,7 @@
 package io.kvmesh.replica;
 
+import io.kvmesh.model.KeyOfMap;
 import io.kvmesh.model.Version;
-import io.kvmesh.replica.Ballots.KeyOfMap;
 import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;

@@ -13,6 +13,9 @@ public final class ParkingBlocking implements Blocking {
 
     @Override
     public boolean await(Signal signal, long deadlineNanos) throws InterruptedException {
+        if (signal.isFired()) {
+            return true;
+        }
         signal.registerWaiter(Thread.currentThread());
         while (!signal.isFired()) {
             long remainingNanos = deadlineNanos - clock.monotonicNanos();

@@ -2,6 +2,7 @@ package io.kvmesh.storage;
 
 import io.kvmesh.api.Compaction;
 import io.kvmesh.api.Compression;
+import io.kvmesh.api.KvException;
 import io.kvmesh.api.MapSpecMismatchException;
 import io.kvmesh.api.StorageInfo;
 import io.kvmesh.api.StoreClosedException;
@@ -65,6 +66,9 @@ public final class StorageEngine implements AutoCloseable {
 
     /** What {@link #readResident} returns when the answer needs the disk. */
     public static final Cell NEEDS_DISK = Cell.tombstone(new Version(Long.MIN_VALUE, new NodeId(0)));
+
+    /** Smaller memtables are replayed in moments, and would leave a tiny table with each close. */
+    private static final long REPLAYED_BYTES_MAX = 1 << 20;
 
     private final StorageConfig config;
     private final Manifest manifest;
@@ -378,6 +382,11 @@ public final class StorageEngine implements AutoCloseable {
         }
     }
 
+    /** To be called before anybody writes. */
+    public void watchWrites(WriteWatch watch) {
+        writes.watch = watch;
+    }
+
     /** Appends to the log and applies to the memtable; the map must exist. */
     public void write(Mutation mutation, WriteCallback callback) {
         writes.write(mutation, callback);
@@ -552,6 +561,20 @@ public final class StorageEngine implements AutoCloseable {
         flusher.flushWaiting();
         rotateAll();
         flusher.flushWaiting();
+    }
+
+    /** Spares the next opening the replay of a long log. If the flush fails the log still has everything. */
+    public void flushBeforeClose() {
+        if (latch.isClosed() || opening.budget.totalBytes() < REPLAYED_BYTES_MAX) {
+            return;
+        }
+        // A flush that fails keeps the log from being synced. A sync that fails is for the caller to know.
+        syncLog();
+        try {
+            flush();
+        } catch (KvException e) {
+            LOG.warn("The next opening of {} replays its log, since the last flush failed", config.directory(), e);
+        }
     }
 
     /**
@@ -807,5 +830,14 @@ public final class StorageEngine implements AutoCloseable {
          * since there is no other replica. {@link Long#MIN_VALUE} if that is not known.
          */
         long repairedUntilMicros(MapId map, int firstPartition, int lastPartition);
+    }
+
+    /** Hears of each cell that is stored, under the append lock. Must be quick, and call nothing of the engine. */
+    public interface WriteWatch {
+        /** No reader can see the cell yet. If this throws, the memtable does not get the cell. */
+        default void beforeWrite(MapId map, Key key) {}
+
+        /** Follows each {@link #beforeWrite}, whatever became of the write. Must not throw. */
+        default void afterWrite(MapId map, Key key) {}
     }
 }

@@ -54,6 +54,8 @@ final class WritePath {
     /** Set under the append lock when memtables are set aside; who takes it back begins a flush. */
     private volatile boolean flushDue;
 
+    volatile StorageEngine.WriteWatch watch = new StorageEngine.WriteWatch() {};
+
     /** @param ensureOpen throws when the store was closed, which happens under the append lock */
     WritePath(
             StorageConfig config,
@@ -117,7 +119,7 @@ final class WritePath {
             if (refused == null && gate != null && !gate.admits(mutation)) {
                 return false;
             }
-            applied = refused != null ? refused : apply(map, frame, mutation);
+            applied = refused != null ? refused : applyWatched(map, frame, mutation);
         } finally {
             appendLock.unlock();
             frame.release();
@@ -206,6 +208,15 @@ final class WritePath {
         private static final Applied CLEAN = new Applied(null, null);
     }
 
+    private Applied applyWatched(MapStore map, LogFrame frame, Mutation mutation) {
+        try {
+            watch.beforeWrite(mutation.map(), mutation.key());
+            return apply(map, frame, mutation);
+        } finally {
+            watch.afterWrite(mutation.map(), mutation.key());
+        }
+    }
+
     /** Has all memory before anything changes, so that an error leaves nothing of the write, or all of it. */
     private Applied apply(MapStore map, LogFrame frame, Mutation mutation) {
 
@@ -232,8 +243,13 @@ final class WritePath {
         for (int i = 0; i < batch.size(); i++) {
             Mutation mutation = batch.get(i);
             noteStamp(mutation);
-            map.put(mutation.key(), mutation.cell(), position);
-            clearings.written(mutation.map(), mutation.key(), mutation.cell());
+            try {
+                watch.beforeWrite(mutation.map(), mutation.key());
+                map.put(mutation.key(), mutation.cell(), position);
+                clearings.written(mutation.map(), mutation.key(), mutation.cell());
+            } finally {
+                watch.afterWrite(mutation.map(), mutation.key());
+            }
         }
         // Not between two of them: what is set aside has all of the log up to its end, and a frame has one end.
         setAside();

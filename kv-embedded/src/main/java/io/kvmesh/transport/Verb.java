@@ -29,6 +29,8 @@ public enum Verb {
     /** Asks for what there is of many keys. */
     READ_MANY(29),
     HINTED_HANDOFF(30),
+    /** Tells the holder of a read lease to drop its entry of a key. */
+    END_LEASE(31),
     MERKLE(40),
     /** The raw echo that benchmarks compare with. */
     ECHO(60),

@@ -3,10 +3,10 @@ package io.kvmesh.replica;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.kvmesh.model.Key;
+import io.kvmesh.model.KeyOfMap;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.Version;
-import io.kvmesh.replica.Ballots.KeyOfMap;
 import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;

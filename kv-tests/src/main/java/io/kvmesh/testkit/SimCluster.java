@@ -29,6 +29,7 @@ public final class SimCluster implements AutoCloseable {
     private static final long MEMTABLE_BYTES = 64 * 1_024;
     private static final int LOG_SEGMENT_BYTES = 64 * 1_024;
     private static final int BLOCK_BYTES = 1_024;
+    private static final long CACHE_BYTES = 4 << 20;
     private static final long BLOCK_CACHE_BYTES = 256 * 1_024;
     static final Duration MEETING_LIMIT = Duration.ofMinutes(2);
     private static final Duration SETTLING_TIME = Duration.ofSeconds(15);
@@ -107,7 +108,8 @@ public final class SimCluster implements AutoCloseable {
                     .memtableBytes(MEMTABLE_BYTES)
                     .logSegmentBytes(LOG_SEGMENT_BYTES)
                     .blockBytes(BLOCK_BYTES)
-                    .blockCacheBytes(BLOCK_CACHE_BYTES);
+                    .blockCacheBytes(BLOCK_CACHE_BYTES)
+                    .cacheBytes(CACHE_BYTES);
         }
     }
 

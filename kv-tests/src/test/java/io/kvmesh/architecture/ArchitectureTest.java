@@ -53,7 +53,8 @@ class ArchitectureTest {
                     row("transport.jgroups", "transport", "codec", "model", "runtime", "api"),
                     row("gossip", "transport", "metadata", "ring", "codec", "model", "runtime", "api"),
                     row("membership", "gossip", "transport", "metadata", "ring", "codec", "model", "runtime", "api"),
-                    row("replica", "storage", "transport", "codec", "model", "runtime", "api"),
+                    row("cache", "storage", "model", "runtime", "api"),
+                    row("replica", "cache", "storage", "transport", "codec", "model", "runtime", "api"),
                     row(
                             "hint",
                             "replica",
@@ -69,6 +70,7 @@ class ArchitectureTest {
                     row(
                             "coordinator",
                             "hint",
+                            "cache",
                             "replica",
                             "storage",
                             "membership",
@@ -91,10 +93,11 @@ class ArchitectureTest {
                             "codec",
                             "runtime",
                             "api"),
-                    row("map", "coordinator", "ring", "codec", "model", "runtime", "api"),
+                    row("map", "coordinator", "cache", "ring", "codec", "model", "runtime", "api"),
                     row(
                             "node",
                             "map",
+                            "cache",
                             "coordinator",
                             "repair",
                             "hint",
@@ -133,7 +136,7 @@ class ArchitectureTest {
                     "com.github.luben",
                     List.of("io.kvmesh.storage.sstable"),
                     "com.github.benmanes.caffeine",
-                    List.of("io.kvmesh.map", "io.kvmesh.storage", "io.kvmesh.storage.sstable")));
+                    List.of("io.kvmesh.cache", "io.kvmesh.storage.sstable")));
 
     /** Where the seams have their production versions. */
     private static final List<String> SEAMS =

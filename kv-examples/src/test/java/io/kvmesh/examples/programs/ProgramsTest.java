@@ -130,4 +130,24 @@ class ProgramsTest {
         assertThat(new HashSet<>(letters)).hasSize(CALLS);
         assertThat(letters).hasSizeBetween(CALLS, CALLS + 1);
     }
+
+    @KvSim(members = 3, seeds = 10)
+    void everyLikeOfACelebrityIsCountedAndHerNextPostIsSeen(SimCluster cluster) {
+        int[] liked = {0};
+        atOnce(cluster, member -> {
+            Celebrity star = new Celebrity(member.store(), "star");
+            for (int i = 0; i < CALLS; i++) {
+                assertThat(star.read()).isEmpty();
+                star.like();
+                liked[0]++;
+                SimThread.sleep(Duration.ofMillis(5));
+            }
+        });
+        new Celebrity(cluster.member(0).store(), "star").publish("Hello");
+
+        Celebrity star = new Celebrity(cluster.member(1).store(), "star");
+        assertThat(star.read()).isEqualTo("Hello");
+        // The member that was killed may have had one under way.
+        assertThat(star.likes()).isBetween((long) liked[0], liked[0] + 1L);
+    }
 }

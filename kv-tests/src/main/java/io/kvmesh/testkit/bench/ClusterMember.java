@@ -13,6 +13,7 @@ import java.io.IOException;
 import java.lang.management.ManagementFactory;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -58,6 +59,10 @@ final class ClusterMember {
         if (system.startsWith("kvmesh")) {
             KvStore store = openStore(settings);
             MapSpec<String, byte[]> spec = MapSpec.of("bench", String.class, byte[].class);
+            if (system.endsWith("-one")) {
+                spec = spec.withConsistency(ConsistencyLevel.ONE, ConsistencyLevel.QUORUM)
+                        .cache(BenchMap.STALENESS);
+            }
             return new BenchMap.Own(store, store.map(spec));
         }
         List<String> seeds = List.of(Words.text(settings, "seeds").split(",", -1));
@@ -86,6 +91,10 @@ final class ClusterMember {
                 .durability(
                         Durability.valueOf(Words.text(settings, "durability").toUpperCase(Locale.ROOT)));
         int members = Words.integer(settings, "members");
+        String system = Words.text(settings, "system");
+        if (!system.equals("kvmesh")) {
+            store.cacheBytes(BenchMap.CACHE_BYTES).readLease(Duration.ofMillis(system.endsWith("-leases") ? 500 : 0));
+        }
         if (members == 1) {
             return store.open();
         }

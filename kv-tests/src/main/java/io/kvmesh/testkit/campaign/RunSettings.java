@@ -82,6 +82,9 @@ record RunSettings(
         if (scenario.equals(Scenario.PAIR)) {
             return drawn.withShifts(random);
         }
+        if (scenario.equals(Scenario.LEASES)) {
+            return drawn.withHotKeys(random);
+        }
         if (scenario.races()) {
             return drawn.withRaces(random, scenario);
         }
@@ -146,6 +149,36 @@ record RunSettings(
                 Duration.ofHours(1),
                 slowness,
                 new Upkeep(random.chance(0.5), Duration.ZERO, upkeep.streamBytesPerSecond()));
+    }
+
+    /** Two keys that are read many times between two writes, also by members that are no replicas. */
+    private RunSettings withHotKeys(RandomSource random) {
+        return new RunSettings(
+                3 + random.nextInt(3),
+                3,
+                1 << random.nextInt(3),
+                vnodes,
+                Math.max(memtableBytes, MEMTABLE_BYTES_REPAIRED_MAX),
+                logSegmentBytes,
+                blockBytes,
+                blockCacheBytes,
+                Math.min(valueBytesMax, VALUE_BYTES_REPAIRED_MAX),
+                durability,
+                syncInterval,
+                operationTimeout,
+                gossipInterval,
+                List.of(ConsistencyLevel.QUORUM),
+                KEYS_MIN,
+                CALLERS_MAX / 2,
+                Duration.ofMillis(30),
+                0.93,
+                deleteShare,
+                RACE_TIME,
+                syncTime,
+                compaction,
+                Duration.ofHours(1),
+                Duration.ofMillis(random.nextInt(8)),
+                upkeep);
     }
 
     /** A small ring with three copies, and little else to do than the races. */

@@ -97,12 +97,20 @@ record Scenario(
     static final Scenario PAIR =
             of("pair", "one to three members, or two and a witness: closes, crashes, cuts, restarts");
 
+    static final Scenario LEASES = of(
+            "leases",
+            "hot keys are read under leases, among cuts, pauses, restarts, wrong clocks and moves",
+            Group.NETWORK,
+            Group.PROCESS,
+            Group.CLOCK,
+            Group.MEMBERS);
     private static final List<Scenario> RACES = List.of(ATOMIC, ATOMIC_POWER, ATOMIC_MEMBERS, ATOMIC_REPAIR);
     private static final List<Scenario> WITHOUT_REPAIRS =
             List.of(CALM, NETWORK, PROCESSES, POWER, VOTES, DISKS, LOSSES, CLOCKS, EVERYTHING, TABLES, MEMBERS);
-    private static final List<Scenario> ALL = Stream.of(WITHOUT_REPAIRS, List.of(REPAIR, ERRANDS, PAIR), RACES)
+    private static final List<Scenario> ALL = Stream.of(WITHOUT_REPAIRS, List.of(REPAIR, ERRANDS, PAIR, LEASES), RACES)
             .flatMap(List::stream)
             .toList();
+    private static final double LEASES_SHARE = 0.1;
     private static final double RACES_SHARE = 0.2;
     private static final double ERRANDS_SHARE = 0.04;
     private static final double PAIR_SHARE = 0.08;
@@ -144,6 +152,8 @@ record Scenario(
         }
         return random.chance(RACES_SHARE)
                 ? RACES.get(random.nextInt(RACES.size()))
-                : random.chance(ERRANDS_SHARE) ? ERRANDS : random.chance(PAIR_SHARE) ? PAIR : drawn;
+                : random.chance(ERRANDS_SHARE)
+                        ? ERRANDS
+                        : random.chance(PAIR_SHARE) ? PAIR : random.chance(LEASES_SHARE) ? LEASES : drawn;
     }
 }

@@ -85,6 +85,10 @@ final class SeedRun {
     }
 
     private KvConfig.Builder configure(int index, KvConfig.Builder builder) {
+        if ((seed % 2 == 1 || scenario.equals(Scenario.LEASES)) && (seed % 8 != 7 || index > 0)) {
+            // Half of the meshes have leases, and some of these one member without.
+            builder.readLease(settings.operationTimeout().dividedBy(4));
+        }
         if (crew != null) {
             return crew.applyTo(index, builder);
         }

@@ -1,0 +1,10 @@
+package io.kvmesh.model;
+
+/** A key together with its map. Immutable. */
+public record KeyOfMap(MapId map, Key key) {
+    /** A hash of which any bits can pick a slot of a table. */
+    public static int hash(MapId map, Key key) {
+        long mixed = (map.value() ^ key.hashCode()) * 0x9E3779B97F4A7C15L;
+        return (int) (mixed >>> 32);
+    }
+}

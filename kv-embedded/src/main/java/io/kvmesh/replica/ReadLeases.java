@@ -1,0 +1,327 @@
+package io.kvmesh.replica;
+
+import io.kvmesh.api.KvConfig;
+import io.kvmesh.api.OverloadedException;
+import io.kvmesh.codec.ByteReader;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.KeyOfMap;
+import io.kvmesh.model.MapId;
+import io.kvmesh.model.Mutation;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.RingEpoch;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
+import io.kvmesh.runtime.Clock;
+import io.kvmesh.runtime.Job;
+import io.kvmesh.runtime.Lane;
+import io.kvmesh.runtime.Scheduler;
+import io.kvmesh.storage.Clearings;
+import io.kvmesh.storage.StorageEngine;
+import io.kvmesh.transport.Messenger;
+import io.kvmesh.transport.Verb;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The promises of this replica that its answers to reads stay true. Guarded by the engine's append lock.
+ *
+ * <ol>
+ *   <li>A coordinator asks for a lease with its read. The key is noted for it before the key is read.
+ *   <li>All keys of a holder share one numbered lease, whose term each such read renews.
+ *   <li>A write of a noted key waits. The holders are told to drop their entries, and the key is leased to nobody else.
+ *   <li>The write goes on when each holder has answered, or its term is over. A holder that has not answered gets
+ *       another number, which voids all its entries.
+ *   <li>A clearing, and the next state of the ring, wait until all terms are over, and void all leases.
+ *   <li>A restarted member has forgotten its leases, so all writes wait for one term.
+ * </ol>
+ *
+ * So while a member holds the leases of a quorum, asking that quorum again would give the same result. This member's
+ * own cache hears of writes from the engine, and needs no message.
+ */
+public final class ReadLeases {
+    /** Beyond so many bytes of waiting writes, further ones are refused. */
+    private static final int WAITING_BYTES_MAX = 64 << 20;
+
+    /** What a waiting write takes beside its key and value, and a noted key beside its bytes. */
+    private static final int WAITING_BYTES = 1_024;
+
+    private static final int NOTED_BYTES = 192;
+
+    /** For so long no lease is given after all had to end. States of the ring, clearings and copies come in series. */
+    private static final long PAUSE_NANOS = TimeUnit.SECONDS.toNanos(3);
+
+    /** A full list of keys is begun anew once it is so old, since other keys may be hot by then. */
+    private static final long FULL_NANOS = TimeUnit.MINUTES.toNanos(1);
+
+    /** How often writes that wait are looked after. */
+    private static final long LOOK_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
+
+    private final StorageEngine engine;
+    private final RingFence fence;
+    private final Messenger messenger;
+    private final Clock clock;
+    private final long termNanos;
+    private final long notedBytesMax;
+    private final long startedNanos;
+    private final Job looks;
+
+    private final Map<NodeId, Lease> leases = new TreeMap<>();
+    private final Map<KeyOfMap, List<Lease>> noted = new HashMap<>();
+
+    /** Keys whose holders were told, the oldest first. */
+    private final Map<KeyOfMap, Waiting> waiting = new LinkedHashMap<>();
+
+    private long lastNumber;
+    private long notedBytes;
+    private long notedSinceNanos;
+    private long waitingBytes;
+    private long pausedUntilNanos;
+    private @Nullable RingEpoch pausedIn;
+
+    /**
+     * What a reader is promised.
+     *
+     * @param number of the lease; another one from the same replica voids it
+     * @param termNanos for how long from the beginning of the read all keys of that lease stay as they are
+     */
+    public record Grant(long number, long termNanos) {
+        public static final Grant NONE = new Grant(0, 0);
+
+        /** Reads what follows an answer. */
+        public static Grant readFrom(ByteReader rest) {
+            return rest.remaining() == 0 ? NONE : new Grant(rest.readLong(), rest.readLong());
+        }
+    }
+
+    private static final class Lease {
+        final NodeId holder;
+        final long number;
+        long untilNanos;
+
+        Lease(NodeId holder, long number, long nowNanos) {
+            this.holder = holder;
+            this.number = number;
+            this.untilNanos = nowNanos;
+        }
+    }
+
+    /** The writes of one key that wait. */
+    private static final class Waiting {
+        final List<Runnable> retries = new ArrayList<>();
+        final long sinceNanos;
+        long bytes;
+
+        Waiting(long sinceNanos) {
+            this.sinceNanos = sinceNanos;
+        }
+    }
+
+    /** Registers the handler by which other replicas end the leases that this member holds. */
+    public ReadLeases(
+            KvConfig config,
+            StorageEngine engine,
+            Replica replica,
+            Messenger messenger,
+            Clock clock,
+            Scheduler scheduler) {
+        this.engine = engine;
+        this.fence = replica.fence();
+        this.messenger = messenger;
+        this.clock = clock;
+        this.termNanos = config.readLease().toNanos();
+        this.notedBytesMax = config.cacheBytes() / 4;
+        this.looks = scheduler.job(Lane.READ, "ending leases", LOOK_NANOS, this::look);
+        startedNanos = clock.monotonicNanos();
+        notedSinceNanos = startedNanos;
+        pausedUntilNanos = startedNanos;
+        // No other run of this member has the same numbers.
+        lastNumber = engine.generation() << 32;
+        messenger.handle(Verb.END_LEASE, (request, payload) -> {
+            MapId map = new MapId(payload.readLong());
+            replica.cache().invalidate(map, Key.of(payload.readUnsignedShort(), payload.readSizedBytes()));
+            request.reply(Replies.status(request, ReplyStatus.ABSENT));
+        });
+    }
+
+    /** To be called before the key is read, under the append lock. */
+    Grant grant(KeyOfMap key, NodeId holder) {
+        long nowNanos = clock.monotonicNanos();
+        boolean isOutdated = notedBytes >= notedBytesMax && nowNanos - notedSinceNanos > FULL_NANOS;
+        if (nowNanos - pausedUntilNanos < 0
+                || fence.epoch().equals(pausedIn)
+                || waiting.containsKey(key)
+                || (isOutdated && !voidAll())) {
+            return Grant.NONE;
+        }
+        Lease lease = leases.computeIfAbsent(holder, absent -> new Lease(holder, ++lastNumber, nowNanos));
+        if (!holder.equals(engine.nodeId()) && !note(key, lease)) {
+            return Grant.NONE;
+        }
+        // No write waits for longer than one term, however often a holder renews without answering it.
+        long fromNanos =
+                waiting.isEmpty() ? nowNanos : waiting.values().iterator().next().sinceNanos;
+        lease.untilNanos = fromNanos + termNanos;
+        return new Grant(lease.number, Math.max(0, lease.untilNanos - nowNanos));
+    }
+
+    private boolean note(KeyOfMap key, Lease lease) {
+        List<Lease> holders = noted.get(key);
+        if (holders == null) {
+            if (notedBytes >= notedBytesMax) {
+                return false;
+            }
+            holders = new ArrayList<>(2);
+            noted.put(key, holders);
+            notedBytes += NOTED_BYTES + key.key().length();
+        }
+        holders.removeIf(earlier -> earlier.holder.equals(lease.holder));
+        return holders.add(lease);
+    }
+
+    /** Whether a write of a key has to wait. If not, no lease covers the key any more. Under the append lock. */
+    boolean holdBack(KeyOfMap key) {
+        long nowNanos = clock.monotonicNanos();
+        if (nowNanos - startedNanos < termNanos) {
+            return true;
+        }
+        if (key.map().equals(Clearings.MAP.id())) {
+            pause();
+            return !voidAll();
+        }
+        List<Lease> holders = noted.get(key);
+        if (holders == null) {
+            return false;
+        }
+        for (Lease lease : holders) {
+            if (nowNanos - lease.untilNanos < 0) {
+                return true;
+            }
+        }
+        // These holders still have their entries, which a renewal must not bring back to life.
+        holders.forEach(lease -> leases.remove(lease.holder, lease));
+        noted.remove(key);
+        notedBytes -= NOTED_BYTES + key.key().length();
+        return false;
+    }
+
+    /**
+     * Ends the leases that have held a write back.
+     *
+     * @param retry run once, on any thread, when they are over
+     * @throws OverloadedException if too many writes wait
+     */
+    void endFor(Mutation write, Runnable retry) {
+        KeyOfMap key = new KeyOfMap(write.map(), write.key());
+        long bytes = WAITING_BYTES + write.key().length() + (long) ReplicaMessages.cellBytes(write.cell());
+        Runnable next = engine.<Runnable>exclusively(() -> {
+            if (!holdBack(key)) {
+                return retry;
+            }
+            if (waitingBytes >= WAITING_BYTES_MAX) {
+                throw new OverloadedException("too many writes wait for the end of read leases; retry after a pause");
+            }
+            List<Lease> holders = waiting.containsKey(key) ? List.of() : noted.getOrDefault(key, List.of());
+            List<NodeId> toTell = holders.stream().map(lease -> lease.holder).toList();
+            Waiting writes = waiting.computeIfAbsent(key, absent -> new Waiting(clock.monotonicNanos()));
+            writes.retries.add(retry);
+            writes.bytes += bytes;
+            waitingBytes += bytes;
+            looks.runAfter(LOOK_NANOS);
+            return () -> tell(toTell, key, writes);
+        });
+        next.run();
+    }
+
+    private void tell(List<NodeId> holders, KeyOfMap key, Waiting writes) {
+        if (holders.isEmpty()) {
+            return;
+        }
+        PeerCall.Asker asker = new PeerCall.Asker() {
+            @Override
+            public void onAnswer(NodeId from, ReplyStatus status, ByteReader answer) {
+                engine.exclusively(() -> onDropped(from, key, writes)).forEach(Runnable::run);
+            }
+
+            @Override
+            public void onNone(NodeId from, @Nullable Refusal refusal, String reason) {
+                // A holder that cannot be reached may still serve, until its term is over.
+            }
+        };
+        try {
+            new PeerCall(messenger, writes.sinceNanos + termNanos, asker)
+                    .ask(
+                            holders,
+                            Verb.END_LEASE,
+                            ReplicaMessages.keyBytes(key.key()),
+                            request -> request.putLong(key.map().value())
+                                    .putShort(key.key().partition())
+                                    .putSizedBytes(key.key().userKey()));
+        } catch (OverloadedException e) {
+            // The write goes on when the terms are over.
+        }
+    }
+
+    private List<Runnable> onDropped(NodeId holder, KeyOfMap key, Waiting writes) {
+        if (!writes.equals(waiting.get(key))) {
+            // The key may have been leased anew since.
+            return List.of();
+        }
+        List<Lease> holders = noted.get(key);
+        if (holders != null) {
+            holders.removeIf(lease -> lease.holder.equals(holder));
+        }
+        return release(key, writes);
+    }
+
+    private long look() {
+        List<Runnable> retries = new ArrayList<>();
+        boolean goesOn = engine.exclusively(() -> {
+            new LinkedHashMap<>(waiting).forEach((key, writes) -> retries.addAll(release(key, writes)));
+            return !waiting.isEmpty();
+        });
+        retries.forEach(Runnable::run);
+        return goesOn ? LOOK_NANOS : Job.WHEN_ASKED;
+    }
+
+    /** The writes of a key, if they may go on. */
+    private List<Runnable> release(KeyOfMap key, Waiting writes) {
+        if (holdBack(key)) {
+            return List.of();
+        }
+        waiting.remove(key);
+        waitingBytes -= writes.bytes;
+        return writes.retries;
+    }
+
+    /**
+     * Gives no lease any more under the present state of the ring. Returns whether all are over. Under the append lock.
+     */
+    boolean drain() {
+        pause();
+        pausedIn = fence.epoch();
+        return clock.monotonicNanos() - startedNanos >= termNanos && voidAll();
+    }
+
+    /** Gives no lease for a while. Under the append lock. */
+    void pause() {
+        pausedUntilNanos = clock.monotonicNanos() + PAUSE_NANOS;
+    }
+
+    /** Forgets all leases if all terms are over, and returns whether they are. */
+    private boolean voidAll() {
+        long nowNanos = clock.monotonicNanos();
+        if (leases.values().stream().anyMatch(lease -> nowNanos - lease.untilNanos < 0)) {
+            return false;
+        }
+        leases.clear();
+        noted.clear();
+        notedBytes = 0;
+        notedSinceNanos = nowNanos;
+        return true;
+    }
+}
