@@ -15,6 +15,7 @@ import io.kvmesh.runtime.Lane;
 import io.kvmesh.transport.PeerAddress;
 import io.kvmesh.transport.PeerId;
 import java.util.List;
+import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
@@ -28,6 +29,8 @@ final class ControlLoop {
     /** Rounds begin within this share of the interval around their time, so that members do not keep step. */
     private static final double JITTER = 0.1;
 
+    private static final long DEFERRED_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
+
     private final MembershipSeams seams;
     private final Consumer<ClusterView> publish;
     private final ViewBuilder views;
@@ -37,6 +40,7 @@ final class ControlLoop {
     private final BooleanSupplier stopped;
     private final Job rounds;
     private final Job ticks;
+    private final Job retries;
     private final long tickNanos;
     /** A view that an error has kept from being published. */
     private @Nullable ClusterView unpublished;
@@ -63,6 +67,7 @@ final class ControlLoop {
         this.tickNanos = intervalNanos / Gossip.TICKS_PER_INTERVAL;
         this.rounds = seams.scheduler().job(Lane.CONTROL, "gossiping", intervalNanos, this::round);
         this.ticks = seams.scheduler().job(Lane.CONTROL, "looking for dead members", tickNanos, this::tick);
+        this.retries = seams.scheduler().job(Lane.CONTROL, "waiting for leases", DEFERRED_NANOS, this::retry);
     }
 
     void start(List<KnownPeer> rememberedPeers, SavedRing saved, @Nullable NodeStore store) {
@@ -177,7 +182,19 @@ final class ControlLoop {
         return tickNanos;
     }
 
+    private long retry() {
+        if (!stopped.getAsBoolean()) {
+            catchUp();
+            ring.retryDeferred();
+            publishChanges();
+        }
+        return Job.WHEN_ASKED;
+    }
+
     private void publishChanges() {
+        if (ring.store().hasDeferred()) {
+            retries.runAfter(DEFERRED_NANOS);
+        }
         gossip.dropForgotten();
         ClusterView changed = views.takeChangedView(gossip.roster());
         changed = changed == null ? unpublished : changed;

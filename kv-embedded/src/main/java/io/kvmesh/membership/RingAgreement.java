@@ -94,12 +94,17 @@ final class RingAgreement {
         callTheRoll();
     }
 
-    /** Time has passed, in which members may have gone missing. */
-    void tick() {
+    /** Takes over the state that waits for the end of read leases, if they are over. */
+    void retryDeferred() {
         if (store.adoptDeferred()) {
             proposer.abandon();
             onNews();
         }
+    }
+
+    /** Time has passed, in which members may have gone missing. */
+    void tick() {
+
         if (rollCall.isStopping()) {
             proposer.hurry();
         }

@@ -130,9 +130,21 @@ final class RollCall {
         if (views.absence(absence) && mayStop == null && absence.endsWith(WAY_OUT)) {
             LOG.warn("Calls are refused: {}", absence);
         }
-        if (mayStop != null && !mayStop.isFired() && (state == null || !isWorthWaiting(state))) {
+        if (mayStop != null
+                && !mayStop.isFired()
+                && (state == null || !(isWorthWaiting(state) || isStillCountedOn(state)))) {
             mayStop.fire();
         }
+    }
+
+    /** Whether a member that is to go on without this one has not taken that state over yet, as for its read leases. */
+    private boolean isStillCountedOn(RingState state) {
+        return state.attendance().misses(self)
+                && countingOthers(state).stream()
+                        .filter(this::isThere)
+                        .map(roster::endpoint)
+                        .anyMatch(told -> told != null
+                                && state.epoch().isAfter(told.ring().epoch()));
     }
 
     /** Null if it is not known yet for the present state. */

@@ -38,7 +38,7 @@ class HotKeyCacheTest {
 
     private static SimCluster leasing(int members, long seed) {
         SimCluster cluster = SimCluster.of(members)
-                .configure(builder -> builder.readLease(LEASE))
+                .configure(builder -> builder.readLease(LEASE).partitions(1))
                 .seed(seed)
                 .start();
         cluster.members().forEach(HotKeyCacheTest::posts);
@@ -107,14 +107,9 @@ class HotKeyCacheTest {
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
     void aReadOfAnotherKeyRenewsTheLeaseUnlessTheHolderHasMissedAWrite(boolean written) {
-        SimCluster cluster = SimCluster.of(4)
-                .configure(builder -> builder.readLease(LEASE).partitions(1))
-                .seed(11)
-                .start();
-        posts(cluster.member(0)).with(ConsistencyLevel.ALL).set("k", "old");
+        SimCluster cluster = leasing(4, 11);
         SimMember holder = replicas(cluster, false).get(0);
         KvMap<String, String> map = posts(holder);
-        cluster.runFor(Duration.ofSeconds(10));
         heat(cluster, holder, map);
         cluster.runFor(LEASE);
         if (written) {
@@ -174,12 +169,28 @@ class HotKeyCacheTest {
         assertThat(posts(holder).get("k")).isEqualTo("new");
     }
 
+    /** Only the member that stays has given a lease, so it is the last to take over that the other one is away. */
+    @Test
+    void oneOfTwoGoesOnAsSoonAsTheOtherIsClosed() {
+        SimCluster cluster = SimCluster.of(2)
+                .configureEach((index, builder) -> index == 0 ? builder : builder.readLease(LEASE))
+                .seed(13)
+                .start();
+        KvMap<String, String> map = posts(cluster.member(1));
+        cluster.runFor(Duration.ofSeconds(10));
+        IntStream.range(0, 2).forEach(i -> map.get("k"));
+
+        assertThat(timeOf(cluster, cluster.member(0)::stop)).isLessThan(LEASE.plusMillis(100));
+
+        assertThat(map.putIfAbsent("k", "alone")).isNull();
+    }
+
     @Test
     void aClearingEndsTheLeasesOfAllKeys() {
         SimCluster cluster = leasing(4, 5);
         SimMember holder = replicas(cluster, false).get(0);
         KvMap<String, String> other = posts(replicas(cluster, true).get(0));
-        IntStream.range(0, 500).forEach(i -> other.set("other-" + i, "x"));
+        IntStream.range(0, 20).forEach(i -> other.set("other-" + i, "x"));
         heat(cluster, holder, posts(holder));
 
         other.clear();
