@@ -135,7 +135,8 @@ final class RingAdmin {
         if (ring == null
                 || (!ring.voters().contains(current.self())
                         && !current.solitude().isAlone())) {
-            throw new StoreException("this member has no vote in the ring; ask one that has: " + seated);
+            throw new StoreException("this member has no vote in the ring; ask one that has: "
+                    + (ring == null ? List.of() : ring.voters()));
         }
         for (NodeId node : seated) {
             if (node.toString().equals(Objects.requireNonNull(nodeId, "nodeId")) && !node.equals(current.self())) {

@@ -5,6 +5,7 @@ import io.kvmesh.api.KvException;
 import io.kvmesh.api.MemberInfo;
 import io.kvmesh.api.MemberStanding;
 import io.kvmesh.api.MemberState;
+import io.kvmesh.api.StoreException;
 import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.SimMember;
 import io.kvmesh.testkit.history.DiskLosses;
@@ -76,8 +77,16 @@ final class Operator {
         }
         Stream<Admin> informed = voters().filter(this::knowsOfLastWish);
         informed.filter(admin -> isToBeTakenOut(admin, identity)).findFirst().ifPresent(admin -> {
-            wish = new Wish(admin, identity, admin.ring().number());
-            admin.removeMember(identity);
+            try {
+                admin.removeMember(identity);
+                wish = new Wish(admin, identity, admin.ring().number());
+            } catch (StoreException e) {
+                // A member that is about to count as away has its standing and no vote. It must name others that have.
+                String refusal = String.valueOf(e.getMessage());
+                if (!refusal.startsWith("this member has no vote") || refusal.contains(admin.nodeId())) {
+                    throw e;
+                }
+            }
         });
     }
 
