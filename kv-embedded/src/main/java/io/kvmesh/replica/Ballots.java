@@ -19,6 +19,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiFunction;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -100,6 +101,7 @@ final class Ballots {
     /** What is known of one key. */
     private static final class Memory {
         Version promise = Vote.NOTHING;
+        long promisedAtNanos;
         /** The version of the cell that is there. */
         Version newest;
 
@@ -114,6 +116,18 @@ final class Ballots {
             if (!newest.equals(Vote.NOTHING)) {
                 votes.add(new Remembered(newest, Remembered.FORGOTTEN));
             }
+        }
+
+        /**
+         * Refuses the promised ballot from now on if it was promised long ago, and returns whether it does. The stamp
+         * of a clock that ran ahead does not tell that.
+         */
+        boolean withdrawsOldPromise(long nowNanos) {
+            if (nowNanos - promisedAtNanos <= TimeUnit.MICROSECONDS.toNanos(KEPT_MICROS)) {
+                return false;
+            }
+            promise = new Version(promise.timestampMicros() + 1, promise.origin());
+            return true;
         }
 
         /** From the end, since votes ascend: a hot key has hundreds, and each write that comes late asks. */
@@ -210,7 +224,7 @@ final class Ballots {
      * @param present what the key has
      * @throws OverloadedException if too many keys have a memory
      */
-    Promise promise(MapId map, Key key, Version ballot, Version doubted, @Nullable Cell present) {
+    Promise promise(MapId map, Key key, Version ballot, Version doubted, @Nullable Cell present, long nowNanos) {
         KeyOfMap of = new KeyOfMap(map, key);
         int partition = key.partition();
         Version version = present == null ? Vote.NOTHING : present.version();
@@ -228,6 +242,7 @@ final class Ballots {
                 && !memory.promise.isNewerThan(ballot);
         if (given) {
             memory.promise = ballot;
+            memory.promisedAtNanos = nowNanos;
             promisedMicros = raise(promisedMicros, partition, ballot.timestampMicros());
         }
         return new Promise(
@@ -245,7 +260,7 @@ final class Ballots {
     boolean admits(Mutation mutation, Vote vote) {
         int partition = mutation.key().partition();
         Version version = mutation.cell().version();
-        if (vote.kind() != Vote.Kind.DECIDED && clearsPromised(mutation, floor(partition), NONE)) {
+        if (vote.kind() != Vote.Kind.DECIDED && clearsPromised(mutation, floor(partition), promised -> true)) {
             return false;
         }
         Memory memory = memory(mutation.map(), mutation.key());
@@ -282,8 +297,10 @@ final class Ballots {
      *
      * @param nowMicros the wall time. A promise that is older than any operation speaks against nothing but votes
      */
-    boolean admitsCopy(Mutation mutation, long nowMicros) {
-        if (clearsPromised(mutation, NONE, nowMicros - KEPT_MICROS)) {
+    boolean admitsCopy(Mutation mutation, long nowMicros, long nowNanos) {
+        Predicate<Memory> binds = promised -> promised.promise.timestampMicros() >= nowMicros - KEPT_MICROS
+                && !promised.withdrawsOldPromise(nowNanos);
+        if (clearsPromised(mutation, NONE, binds)) {
             return false;
         }
         Memory memory = memory(mutation.map(), mutation.key());
@@ -293,7 +310,10 @@ final class Ballots {
             memory = null;
         }
         Version version = mutation.cell().version();
-        if (memory != null && version.isNewerThan(memory.newest) && memory.promise.isNewerThan(version)) {
+        if (memory != null
+                && version.isNewerThan(memory.newest)
+                && memory.promise.isNewerThan(version)
+                && binds.test(memory)) {
             return false;
         }
         note(memory, mutation.key(), version);
@@ -353,9 +373,9 @@ final class Ballots {
      * proposed under that ballot may be computed from what the key had.
      *
      * @param floorMicros at or below which promises may be forgotten
-     * @param oldMicros promises below this one do not count any more
+     * @param binds whether a promise that is in the way still counts
      */
-    private boolean clearsPromised(Mutation mutation, long floorMicros, long oldMicros) {
+    private boolean clearsPromised(Mutation mutation, long floorMicros, Predicate<Memory> binds) {
         Version until = mutation.map().equals(Clearings.MAP.id()) ? Clearings.until(mutation.cell()) : null;
         if (until == null) {
             return false;
@@ -374,8 +394,8 @@ final class Ballots {
                                         && entry.getKey().key().partition() == partition)
                                 .map(Map.Entry::getValue)
                                 .anyMatch(memory -> memory.promise.isNewerThan(until)
-                                        && memory.promise.timestampMicros() >= oldMicros
-                                        && !memory.newest.isNewerThan(until)));
+                                        && !memory.newest.isNewerThan(until)
+                                        && binds.test(memory)));
     }
 
     /**

@@ -182,7 +182,9 @@ public final class Replica {
      */
     public void copyAll(List<Mutation> cells, WriteCallback callback) {
         long nowMicros = clock.wallMicros();
-        if (!engine.writeAllIf(cells, cell -> isUnleased(cell) && ballots.admitsCopy(cell, nowMicros), callback)) {
+        long nowNanos = clock.monotonicNanos();
+        if (!engine.writeAllIf(
+                cells, cell -> isUnleased(cell) && ballots.admitsCopy(cell, nowMicros, nowNanos), callback)) {
             throw new OverloadedException("a key that is copied is being changed or leased; retry after a pause");
         }
     }
@@ -221,7 +223,7 @@ public final class Replica {
                 return null;
             }
             Promise promise = engine.exclusively((Supplier<@Nullable Promise>) () -> engine.isUnchanged(map, key, seen)
-                    ? ballots.promise(map, key, ballot, doubted, seen.cell())
+                    ? ballots.promise(map, key, ballot, doubted, seen.cell(), clock.monotonicNanos())
                     : null);
             if (promise != null) {
                 if (promise.given()) {

@@ -46,6 +46,7 @@ class ReplicaTest {
     /** A clock that stands still. */
     private static final class Standing implements Clock {
         private long micros = BEGIN;
+        private long nanos;
 
         @Override
         public long wallMicros() {
@@ -54,7 +55,7 @@ class ReplicaTest {
 
         @Override
         public long monotonicNanos() {
-            return 0;
+            return nanos;
         }
     }
 
@@ -252,6 +253,23 @@ class ReplicaTest {
         assertThat(engine.read(MAP.id(), KEY)).isEqualTo(cell);
         assertThat(engine.read(MAP.id(), other)).isEqualTo(cell);
         assertThat(vote(at(BEGIN + 5), Vote.computedFrom(null, List.of()))).startsWith("no");
+    }
+
+    /** Else a join would wait until this member's clock has reached the stamp. */
+    @Test
+    void aPromiseFromTheFutureHoldsCopiesBackNoLongerThanAnother() {
+        engine.createMap(Clearings.MAP);
+        Version ballot = at(BEGIN + 700 * SECOND);
+        prepare(ballot);
+        Cell cell = Cell.of(new byte[] {1}, at(BEGIN + 4));
+        List<Mutation> cells = List.of(new Mutation(MAP.id(), KEY, cell));
+        clock.nanos = 19_000 * SECOND;
+        assertThatThrownBy(() -> replica.copyAll(cells, IGNORED)).isInstanceOf(OverloadedException.class);
+        clock.nanos = 21_000 * SECOND;
+        replica.copyAll(List.of(clearing(at(BEGIN + 2))), IGNORED);
+        replica.copyAll(cells, IGNORED);
+        assertThat(engine.read(MAP.id(), KEY)).isEqualTo(cell);
+        assertThat(vote(ballot, Vote.computedFrom(null, List.of()))).startsWith("no");
     }
 
     /** Else an increment would begin with what was deleted before it took effect. */
