@@ -16,6 +16,7 @@ import io.kvmesh.replica.Settler;
 import io.kvmesh.runtime.Signal;
 import io.kvmesh.storage.Clearings;
 import java.util.List;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -320,7 +321,12 @@ public final class Coordinator implements Settler {
      * @param level at which keys are read; in a store that is alone it does not matter
      */
     public MapScan scan(MapDescriptor map, ConsistencyLevel level) {
-        return context.isAlone() ? new LoneScan(context, map.id()) : new MeshScan(context, map, level);
+        return context.isAlone() ? new LoneScan(context, map.id()) : new MeshScan(context, map, level, 0);
+    }
+
+    /** A {@link #scan} that also meets keys that expired within a minute: a member with a slower clock shows them. */
+    public MapScan scanToClear(MapDescriptor map, ConsistencyLevel level) {
+        return context.isAlone() ? scan(map, level) : new MeshScan(context, map, level, TimeUnit.MINUTES.toMicros(1));
     }
 
     /**

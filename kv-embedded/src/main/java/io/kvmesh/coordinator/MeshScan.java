@@ -29,11 +29,14 @@ final class MeshScan implements MapScan {
 
     private final CoordinatorContext context;
     private final PageReader reader;
+    private final long lagMicros;
     private int pageBytes = FIRST_PAGE_BYTES;
     /** Where the next page begins; null behind the last one. */
     private @Nullable Key next = Key.of(0, new byte[0]);
 
-    MeshScan(CoordinatorContext context, MapDescriptor map, ConsistencyLevel level) {
+    /** @param lagMicros for how long after its expiry a key is still found */
+    MeshScan(CoordinatorContext context, MapDescriptor map, ConsistencyLevel level, long lagMicros) {
+        this.lagMicros = lagMicros;
         this.context = context;
         this.reader = new PageReader(context, map, level);
     }
@@ -76,13 +79,18 @@ final class MeshScan implements MapScan {
 
     private List<Found> found(Want want, int partitionEnd) {
         PageLoad load = load(want, pageBytes, partitionEnd);
-        return reader.found(List.of(load), Comparator.naturalOrder(), null, want);
+        return reader.found(
+                List.of(load),
+                Comparator.naturalOrder(),
+                null,
+                want,
+                context.stamps().nowMicros() - lagMicros);
     }
 
     /** Reads a page that ends with some partition at the latest, and moves behind it. */
     private PageLoad load(Want want, int max, int partitionEnd) {
         Key from = Objects.requireNonNull(next);
-        long nowMicros = context.stamps().nowMicros();
+        long nowMicros = context.stamps().nowMicros() - lagMicros;
         Questions one = round -> {
             KeySpan span = new KeySpan(from, endOfRun(round.view(), from.partition(), partitionEnd));
             return List.of(new Question(round.replicas(from.partition()), new SpanRequest(span, want, max, nowMicros)));

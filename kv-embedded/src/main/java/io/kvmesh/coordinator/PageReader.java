@@ -160,8 +160,9 @@ final class PageReader {
      * What was found, in order, with keys in question read one by one.
      *
      * @param end the first key that is not wanted any more; null if all are
+     * @param nowMicros what has expired by then is not found
      */
-    List<Found> found(List<PageLoad> loads, Comparator<Key> order, @Nullable Key end, Want want) {
+    List<Found> found(List<PageLoad> loads, Comparator<Key> order, @Nullable Key end, Want want, long nowMicros) {
         List<Found> found = new ArrayList<>();
         for (PageLoad load : loads) {
             for (KeyedCell cell : pageOf(load).cells()) {
@@ -171,7 +172,7 @@ final class PageReader {
             }
             for (Key key : load.doubtful()) {
                 Cell cell = end == null || order.compare(key, end) < 0 ? read(key) : null;
-                if (cell != null && cell.isLive(context.stamps().nowMicros())) {
+                if (cell != null && cell.isLive(nowMicros)) {
                     found.add(want == Want.CELLS ? new Found(key, cell) : Found.withoutValue(key, cell.version()));
                 }
             }

@@ -231,7 +231,7 @@ public final class RangeScan {
                     .filter(next -> next != null)
                     .min(order)
                     .orElse(null);
-            found = reader.found(loads, order, end, want);
+            found = reader.found(loads, order, end, want, context.stamps().nowMicros());
         }
         Key behind = end == null ? guess : end;
         rest = behind == null ? null : order.startingAt(range, behind);

@@ -392,6 +392,13 @@ public final class MapState<K, V> {
         return coordinator().scan(descriptor, level);
     }
 
+    /** See {@link Coordinator#scanToClear}. */
+    MapScan scanToClear(ConsistencyLevel level) {
+        requireOpen();
+        requireForReads(level);
+        return coordinator().scanToClear(descriptor, level);
+    }
+
     /** Into how many parts the keys are spread by their hash. */
     int partitions() {
         return partitioner.partitions();

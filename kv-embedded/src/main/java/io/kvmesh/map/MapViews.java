@@ -55,7 +55,7 @@ final class MapViews<K, V> {
         if (state.isExact(levels) && hasMoreKeysThanPartitions()) {
             state.clearPartitions(levels.write());
         }
-        MapScan scan = state.scan(levels.read());
+        MapScan scan = state.scanToClear(levels.read());
         BulkCalls.Writes writes = state.bulk().writes();
         for (List<Found> page = scan.nextKeys(); !page.isEmpty(); page = scan.nextKeys()) {
             for (Found found : page) {
@@ -66,7 +66,7 @@ final class MapViews<K, V> {
     }
 
     private boolean hasMoreKeysThanPartitions() {
-        MapScan scan = state.scan(levels.read());
+        MapScan scan = state.scanToClear(levels.read());
         int met = 0;
         for (List<Found> page = scan.nextKeys(); !page.isEmpty(); page = scan.nextKeys()) {
             met += page.size();

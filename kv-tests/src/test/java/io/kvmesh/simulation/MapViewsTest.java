@@ -74,6 +74,18 @@ class MapViewsTest {
         assertThat(map(cluster.member(2)).isEmpty()).isTrue();
     }
 
+    @KvSim(members = 3, seeds = 3)
+    void clearDeletesWhatHasExpiredByTheCallersClockOnly(SimCluster cluster) {
+        KvMap<String, Integer> map = map(cluster.member(0));
+        KvMap<String, Integer> ahead = map(cluster.member(1));
+        map.withTimeToLive(Duration.ofMillis(500)).set("k", 1);
+        cluster.member(1).clock().jump(Duration.ofMillis(700));
+        assertThat(ahead.isEmpty()).isTrue();
+        assertThat(map.get("k")).isEqualTo(1);
+        ahead.clear();
+        assertThat(map.get("k")).isNull();
+    }
+
     /**
      * Each replica lacks something else: whoever goes by one of them shows what was deleted, or hides what was written.
      */
