@@ -408,6 +408,8 @@
         <module>kv-tests/peers/lmdb</module>
         <module>kv-tests/peers/hazelcast</module>
         <module>kv-tests/peers/infinispan</module>
+        <module>kv-tests/peers/cassandra</module>
+        <module>kv-tests/micro</module>
       </modules>
     </profile>
   </profiles>

@@ -11,9 +11,12 @@ public final class Bench {
     static final int EXIT_USAGE = 2;
 
     private static final String USAGE = """
-            usage: bench cluster|lone|open|storage [options]
+            usage: bench cluster|lone|overload|capacity|open|storage|micro [options]
               cluster   a mesh of three members under load
               lone      a store that is alone, as a map, beside stores of others
+              overload  a mesh under too much load, with a slow member, and with work in the background
+              capacity  how many members a load takes, from measured costs
+              micro     single routines, by JMH; -h tells its options
               open      how long a fresh JVM takes to open a store
               storage   the storage engine alone, beside engines of others
               --help    after either: its options
@@ -40,6 +43,8 @@ public final class Bench {
             return switch (arguments.get(0)) {
                 case "cluster" -> new ClusterBench(ClusterOptions.parse(rest), System.out).run();
                 case "lone" -> new ClusterBench(ClusterOptions.parseLone(rest), System.out).run();
+                case "overload" -> new OverloadBench(rest, System.out).run();
+                case "capacity" -> new CapacityBench(rest, System.out).run();
                 case "open" -> new OpenBench(OpenOptions.parse(rest), System.out).run();
                 case "storage" -> new StorageBench(StorageOptions.parse(rest), System.out).run();
                 default -> throw new UsageException("unknown command '" + arguments.get(0) + "'");
@@ -58,6 +63,8 @@ public final class Bench {
         String command = arguments.isEmpty() ? "" : arguments.get(0);
         return switch (command) {
             case "cluster", "lone" -> ClusterOptions.USAGE;
+            case "overload" -> OverloadBench.USAGE;
+            case "capacity" -> CapacityBench.USAGE;
             case "open" -> OpenOptions.USAGE;
             case "storage" -> StorageOptions.USAGE;
             default -> USAGE;

@@ -4,8 +4,13 @@ import io.kvmesh.KvStore;
 import io.kvmesh.api.KvMap;
 import io.kvmesh.testkit.bench.storage.BenchEngine;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.ServiceLoader;
+import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
 
 /** The map of one member of a system that is measured. Safe for any thread. A call that fails throws. */
@@ -37,7 +42,42 @@ public interface BenchMap extends AutoCloseable {
          *
          * @param seeds of all members, as {@code host:port}
          */
-        BenchMap open(String system, int port, List<String> seeds, int replicas) throws Exception;
+        BenchMap open(String system, int port, List<String> seeds, int replicas, Path directory) throws Exception;
+
+        /** What its makers ask of the JVM. */
+        default List<String> jvmArguments() {
+            return List.of();
+        }
+
+        static Optional<Provider> of(String system) {
+            return ServiceLoader.load(Provider.class).stream()
+                    .map(ServiceLoader.Provider::get)
+                    .filter(provider -> provider.systems().contains(system))
+                    .findFirst();
+        }
+    }
+
+    /** A data grid, whose map has a cheaper way to write than {@code put}. */
+    record OfGrid(Map<String, byte[]> map, BiConsumer<String, byte[]> setter, Runnable stop) implements BenchMap {
+        @Override
+        public byte @Nullable [] get(String key) {
+            return map.get(key);
+        }
+
+        @Override
+        public void set(String key, byte[] value) {
+            setter.accept(key, value);
+        }
+
+        @Override
+        public byte @Nullable [] put(String key, byte[] value) {
+            return map.put(key, value);
+        }
+
+        @Override
+        public void close() {
+            stop.run();
+        }
     }
 
     /** KvMesh itself. */

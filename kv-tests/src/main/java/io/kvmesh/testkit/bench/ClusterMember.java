@@ -1,6 +1,7 @@
 package io.kvmesh.testkit.bench;
 
 import io.kvmesh.KvStore;
+import io.kvmesh.api.Admin;
 import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.Durability;
 import io.kvmesh.api.KvConfig;
@@ -17,7 +18,9 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Optional;
 import java.util.ServiceLoader;
+import java.util.concurrent.CompletableFuture;
 
 /**
  * The process of one member of {@link ClusterBench}: a store, and callers inside it. Commands come over
@@ -30,6 +33,9 @@ final class ClusterMember {
     private final RecordCallers callers;
     private final BenchMap map;
     private final int number;
+
+    /** The last repair or merge that was asked for. */
+    private CompletableFuture<?> background = CompletableFuture.completedFuture(null);
 
     private ClusterMember(ChildLink link, BenchMap map, RecordCallers callers, int number) {
         this.link = link;
@@ -66,14 +72,19 @@ final class ClusterMember {
             return new BenchMap.Own(store, store.map(spec));
         }
         List<String> seeds = List.of(Words.text(settings, "seeds").split(",", -1));
-        for (BenchMap.Provider grid : ServiceLoader.load(BenchMap.Provider.class)) {
-            if (grid.systems().contains(system)) {
-                return grid.open(system, Words.integer(settings, "port"), seeds, Math.min(REPLICAS_MAX, seeds.size()));
-            }
+        Path directory = Files.createDirectories(Path.of(Words.text(settings, "directory")));
+        Optional<BenchMap.Provider> grid = BenchMap.Provider.of(system);
+        if (grid.isPresent()) {
+            return grid.get()
+                    .open(
+                            system,
+                            Words.integer(settings, "port"),
+                            seeds,
+                            Math.min(REPLICAS_MAX, seeds.size()),
+                            directory);
         }
         for (EngineProvider engine : ServiceLoader.load(EngineProvider.class)) {
             if (engine.name().equals(system)) {
-                Path directory = Files.createDirectories(Path.of(Words.text(settings, "directory")));
                 return new BenchMap.OfEngine(engine.open(new EngineSettings(
                         directory,
                         Words.integer(settings, "records"),
@@ -102,6 +113,7 @@ final class ClusterMember {
                 .bind("127.0.0.1", Words.integer(settings, "port"))
                 .seeds(Words.text(settings, "seeds").split(",", -1))
                 .expectMembers(members)
+                .weight(Words.integer(settings, "weight"))
                 .replicationFactor(Math.min(REPLICAS_MAX, members))
                 .consistency(ConsistencyLevel.QUORUM, ConsistencyLevel.QUORUM)
                 .open();
@@ -117,6 +129,12 @@ final class ClusterMember {
                 case "point" -> point(words);
                 case "clear" -> link.answer("cleared", callers.clear().encode());
                 case "info" -> info();
+                case "repair" -> background = admin().startRepair();
+                case "merge" -> background = CompletableFuture.runAsync(() -> admin().compact("bench"));
+                case "finish" -> {
+                    background.join();
+                    link.answer("finished", "");
+                }
                 default -> throw new IllegalArgumentException("unknown command '" + line + "'");
             }
             line = link.nextCommand();
@@ -140,6 +158,13 @@ final class ClusterMember {
         int point = Words.integer(words, "point");
         int threads = Words.integer(words, "threads");
         Mix mix = Mix.valueOf(Words.text(words, "mix"));
+        if (words.containsKey("offered")) {
+            link.answer(
+                    "result",
+                    callers.offer(mix, point, Words.integer(words, "offered"), window)
+                            .encode());
+            return;
+        }
         PointSample sample = switch (mix) {
             case PUT, MERGE, ABSENT, COUNT ->
                 new ChangeCallers(((BenchMap.Own) map).store(), number).point(mix, point, threads, window);
@@ -148,6 +173,10 @@ final class ClusterMember {
             case CLEAR -> throw new IllegalArgumentException("a map is cleared once, and not for a while");
         };
         link.answer("result", sample.encode());
+    }
+
+    private Admin admin() {
+        return ((BenchMap.Own) map).store().admin();
     }
 
     private void info() {
@@ -161,7 +190,8 @@ final class ClusterMember {
                 "info",
                 "disk=" + info.disk().totalBytes() + " sstables=" + info.disk().sstableCount() + " flushes="
                         + info.writes().flushCount()
-                        + " memtable=" + info.memory().memtableBytes() + " health="
+                        + " memtable=" + info.memory().memtableBytes() + " tables="
+                        + info.disk().sstableBytes() + " bloom=" + info.memory().bloomFilterBytes() + " health="
                         + store.health().status());
     }
 }

@@ -61,7 +61,8 @@ record ClusterOptions(
                                    swap    put of records, which returns the value before
                                    a to f  the workloads of YCSB
               --system S,S,...   measured by turns, with ratios to the first (default kvmesh): kvmesh, kvmesh-leases,
-                                 kvmesh-one, hazelcast, hazelcast-near, infinispan; alone also rocksdb, h2-mvstore;
+                                 kvmesh-one, hazelcast, hazelcast-near, infinispan, cassandra;
+                                 alone also rocksdb, h2-mvstore;
                                  kvmesh@DIRECTORY is the library whose classes lie there
               --runs N           how often each point is measured; the median counts (default 1)
               --heat N           seconds of the mixes for each system before the first point (default 0)
@@ -165,7 +166,11 @@ record ClusterOptions(
     }
 
     static ClusterOptions parseLone(List<String> arguments) {
-        String defaults = "--members 1 --threads 1 --value 100 --records 100000 --mix write,swap,read";
+        return parse("--members 1 --threads 1 --value 100 --records 100000 --mix write,swap,read", arguments);
+    }
+
+    /** @param defaults options that hold unless the arguments name them */
+    static ClusterOptions parse(String defaults, List<String> arguments) {
         return parse(Stream.concat(Stream.of(defaults.split(" ")), arguments.stream())
                 .toList());
     }
@@ -173,7 +178,14 @@ record ClusterOptions(
     private void check(String system) {
         List<String> known = members == 1
                 ? List.of("kvmesh", "rocksdb", "h2-mvstore")
-                : List.of("kvmesh", "kvmesh-leases", "kvmesh-one", "hazelcast", "hazelcast-near", "infinispan");
+                : List.of(
+                        "kvmesh",
+                        "kvmesh-leases",
+                        "kvmesh-one",
+                        "hazelcast",
+                        "hazelcast-near",
+                        "infinispan",
+                        "cassandra");
         String[] parts = system.split("@", 2);
         if (!known.contains(parts[0])) {
             throw new UsageException(
@@ -183,7 +195,8 @@ record ClusterOptions(
             throw new UsageException("--system '" + system + "' must name a directory with classes of the library");
         }
         for (Mix mix : mixes) {
-            if (!system.startsWith("kvmesh") && !mix.suitsPeers()) {
+            if ((!system.startsWith("kvmesh") && !mix.suitsPeers())
+                    || (system.equals("cassandra") && mix == Mix.SWAP)) {
                 throw new UsageException("--mix " + mix.label() + " cannot be measured with " + system);
             }
         }

@@ -45,7 +45,7 @@ final class ClusterReport {
         csv.add(CSV_HEADER);
     }
 
-    void header(Path place) {
+    void header() {
         Path javaHome = options.javaHome();
         out.printf(
                 Locale.ROOT,
@@ -67,7 +67,7 @@ final class ClusterReport {
                 options.warmUpSeconds(),
                 Runtime.getRuntime().availableProcessors(),
                 javaHome == null ? Runtime.version() : javaHome,
-                place);
+                options.directory() == null ? "a temporary directory" : options.directory());
     }
 
     void loaded(PointSample sample, double seconds) {

@@ -11,6 +11,10 @@ import java.util.TreeMap;
 final class PointSample {
     final LatencyHistogram reads;
     final LatencyHistogram writes;
+
+    /** How long calls took to be refused as too many, where that is expected and no error. */
+    final LatencyHistogram refusals = new LatencyHistogram();
+
     final TreeMap<String, Long> errors = new TreeMap<>();
     long wrong;
     String firstWrong = "";
@@ -44,7 +48,7 @@ final class PointSample {
         errors.merge(kind, 1L, Long::sum);
     }
 
-    void error(RuntimeException failure) {
+    void error(Throwable failure) {
         error(failure.getClass().getSimpleName());
         if (firstError.isEmpty()) {
             firstError = String.valueOf(failure.getMessage());
@@ -70,6 +74,7 @@ final class PointSample {
     void merge(PointSample other) {
         reads.merge(other.reads);
         writes.merge(other.writes);
+        refusals.merge(other.refusals);
         mergeFaults(other);
         windowNanos = Math.max(windowNanos, other.windowNanos);
         cpuNanos += other.cpuNanos;
@@ -109,7 +114,7 @@ final class PointSample {
         text.append(" wrong=").append(wrong).append(" window=").append(windowNanos);
         text.append(" cpu=").append(cpuNanos).append(" gc=").append(gcPauseMillis);
         text.append(" heap=").append(heapBytesMax).append(" scan=").append(scanBytesMax);
-        text.append(" allocated=").append(allocatedBytes);
+        text.append(" allocated=").append(allocatedBytes).append(" refusals=").append(refusals.encode());
         text.append(" firstWrong=").append(oneWord(firstWrong));
         text.append(" firstError=").append(oneWord(firstError));
         errors.forEach(
@@ -122,6 +127,7 @@ final class PointSample {
         PointSample sample = new PointSample(
                 LatencyHistogram.decode(Words.text(words, "reads")),
                 LatencyHistogram.decode(Words.text(words, "writes")));
+        sample.refusals.merge(LatencyHistogram.decode(Words.text(words, "refusals")));
         sample.wrong = Words.number(words, "wrong");
         sample.windowNanos = Words.number(words, "window");
         sample.cpuNanos = Words.number(words, "cpu");

@@ -27,7 +27,7 @@ public final class RingProgram {
         System.exit(run(List.of(arguments), System.out, System.err));
     }
 
-    static int run(List<String> arguments, PrintStream out, PrintStream err) {
+    public static int run(List<String> arguments, PrintStream out, PrintStream err) {
         if (arguments.contains("--help")) {
             out.print(RingOptions.USAGE);
             return 0;
@@ -74,8 +74,9 @@ public final class RingProgram {
             mostMoved = Math.max(mostMoved, move.ratio());
         }
         say(
-                "RESULT members=%d max_over_fair=%.3f moved_over_minimum=%.3f max_over_fair_on_the_way=%.3f%n",
-                options.members(), end.most(), mostMoved, Math.max(most, end.most()));
+                "RESULT members=%d max_over_fair=%.3f moved_over_minimum=%.3f max_over_fair_on_the_way=%.3f"
+                        + " partitions=%d%n",
+                options.members(), end.most(), mostMoved, Math.max(most, end.most()), options.partitions());
     }
 
     /** Sizes 1, 2, 3, 5, 10, 20, 30, 50, 100 and so on, and the last. */

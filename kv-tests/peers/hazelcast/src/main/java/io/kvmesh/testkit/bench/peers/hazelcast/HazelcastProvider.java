@@ -9,8 +9,8 @@ import com.hazelcast.core.Hazelcast;
 import com.hazelcast.core.HazelcastInstance;
 import com.hazelcast.map.IMap;
 import io.kvmesh.testkit.bench.BenchMap;
+import java.nio.file.Path;
 import java.util.List;
-import org.jspecify.annotations.Nullable;
 
 /** Hazelcast in memory with synchronous backups, with or without a near cache. Stateless. */
 public final class HazelcastProvider implements BenchMap.Provider {
@@ -20,7 +20,7 @@ public final class HazelcastProvider implements BenchMap.Provider {
     }
 
     @Override
-    public BenchMap open(String system, int port, List<String> seeds, int replicas) throws Exception {
+    public BenchMap open(String system, int port, List<String> seeds, int replicas, Path directory) throws Exception {
         Config config = new Config()
                 .setClusterName(system)
                 .setProperty("hazelcast.phone.home.enabled", "false")
@@ -47,26 +47,17 @@ public final class HazelcastProvider implements BenchMap.Provider {
         }
         HazelcastInstance member = Hazelcast.newHazelcastInstance(config);
         IMap<String, byte[]> map = member.getMap("bench");
-        return new BenchMap() {
-            @Override
-            public byte @Nullable [] get(String key) {
-                return map.get(key);
-            }
+        return new BenchMap.OfGrid(map, map::set, member.getLifecycleService()::terminate);
+    }
 
-            @Override
-            public void set(String key, byte[] value) {
-                map.set(key, value);
-            }
-
-            @Override
-            public byte @Nullable [] put(String key, byte[] value) {
-                return map.put(key, value);
-            }
-
-            @Override
-            public void close() {
-                member.getLifecycleService().terminate();
-            }
-        };
+    @Override
+    public List<String> jvmArguments() {
+        return List.of(
+                "--add-modules=java.se",
+                "--add-exports=java.base/jdk.internal.ref=ALL-UNNAMED",
+                "--add-opens=java.base/java.lang=ALL-UNNAMED",
+                "--add-opens=java.base/sun.nio.ch=ALL-UNNAMED",
+                "--add-opens=java.management/sun.management=ALL-UNNAMED",
+                "--add-opens=jdk.management/com.sun.management.internal=ALL-UNNAMED");
     }
 }

@@ -1,13 +1,13 @@
 package io.kvmesh.testkit.bench.peers.infinispan;
 
 import io.kvmesh.testkit.bench.BenchMap;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.stream.Collectors;
 import org.infinispan.Cache;
 import org.infinispan.configuration.parsing.ParserRegistry;
 import org.infinispan.context.Flag;
 import org.infinispan.manager.DefaultCacheManager;
-import org.jspecify.annotations.Nullable;
 
 /** Infinispan in memory: all owners take a write before it returns, and an owner reads its own copy. Stateless. */
 public final class InfinispanProvider implements BenchMap.Provider {
@@ -17,7 +17,7 @@ public final class InfinispanProvider implements BenchMap.Provider {
     }
 
     @Override
-    public BenchMap open(String system, int port, List<String> seeds, int replicas) throws Exception {
+    public BenchMap open(String system, int port, List<String> seeds, int replicas, Path directory) throws Exception {
         String hosts = seeds.stream().map(seed -> seed.replace(':', '[') + "]").collect(Collectors.joining(","));
         // The stock stack finds members by multicast, so each protocol is named here.
         String xml = """
@@ -47,26 +47,6 @@ public final class InfinispanProvider implements BenchMap.Provider {
         DefaultCacheManager member = new DefaultCacheManager(new ParserRegistry().parse(xml), true);
         Cache<String, byte[]> map = member.getCache("bench");
         Cache<String, byte[]> blind = map.getAdvancedCache().withFlags(Flag.IGNORE_RETURN_VALUES);
-        return new BenchMap() {
-            @Override
-            public byte @Nullable [] get(String key) {
-                return map.get(key);
-            }
-
-            @Override
-            public void set(String key, byte[] value) {
-                blind.put(key, value);
-            }
-
-            @Override
-            public byte @Nullable [] put(String key, byte[] value) {
-                return map.put(key, value);
-            }
-
-            @Override
-            public void close() {
-                member.stop();
-            }
-        };
+        return new BenchMap.OfGrid(map, blind::put, member::stop);
     }
 }

@@ -1,0 +1,83 @@
+package io.kvmesh.testkit.bench;
+
+/**
+ * What a load takes of a ring with three copies and quorums of two. Immutable.
+ *
+ * @param rate calls a second on average
+ * @param cores of one member
+ * @param diskBytes usable on one member
+ */
+record CapacityPlan(
+        double rate,
+        double writeShare,
+        double keys,
+        int keyBytes,
+        int valueBytes,
+        int members,
+        int cores,
+        double diskBytes) {
+    static final int COPIES = 3;
+    static final int PEAK = 3;
+
+    /** How much of its processors and disk a member may use. */
+    static final double USE_MAX = 0.6;
+
+    /** Tables hold overwritten values, and a merge needs room for its output. */
+    static final int MERGE_FACTOR = 2;
+
+    /** Headers of a request and its answer, with those of TCP and IP. */
+    private static final int EXCHANGE_BYTES = 300;
+
+    /**
+     * What was measured.
+     *
+     * @param readMicros CPU time of all members for a read
+     * @param recordOverheadBytes what a table takes for a record beyond key and value
+     * @param bloomBytes memory for each stored record
+     * @param imbalance what the fullest member holds, in fair shares
+     */
+    record Costs(
+            double readMicros, double writeMicros, double recordOverheadBytes, double bloomBytes, double imbalance) {}
+
+    /** Of the whole ring, at the average rate. */
+    double busyCores(Costs costs) {
+        return rate * (writeShare * costs.writeMicros + (1 - writeShare) * costs.readMicros) / 1e6;
+    }
+
+    /** Of the whole ring, all copies, fully merged. */
+    double storedBytes(Costs costs) {
+        return keys * COPIES * (costs.recordOverheadBytes + keyBytes + valueBytes);
+    }
+
+    long membersForCpu(Costs costs) {
+        return membersFor(PEAK * busyCores(costs) / cores, costs);
+    }
+
+    long membersForDisk(Costs costs) {
+        return membersFor(MERGE_FACTOR * storedBytes(costs) / diskBytes, costs);
+    }
+
+    private static long membersFor(double fullMembers, Costs costs) {
+        return Math.max(COPIES, (long) Math.ceil(fullMembers * costs.imbalance / USE_MAX));
+    }
+
+    /** The part of a sum that falls to the fullest member. */
+    double ofMember(double sum, Costs costs) {
+        return sum * costs.imbalance / members;
+    }
+
+    /** A coordinator is no replica. It sends a value to all copies, and reads one value and one version. */
+    double networkBytesPerSecond() {
+        double exchange = (double) EXCHANGE_BYTES + keyBytes;
+        return rate * (writeShare * COPIES * (exchange + valueBytes) + (1 - writeShare) * (2 * exchange + valueBytes));
+    }
+
+    /** A byte goes to the log, to a table, and then through each tier: tables of four times the size. */
+    int timesWritten(Costs costs, long memtableBytes) {
+        int times = 2;
+        for (double tier = 4.0 * memtableBytes; tier <= ofMember(storedBytes(costs), costs); tier *= 4) {
+            times++;
+        }
+        return times;
+    }
+}
