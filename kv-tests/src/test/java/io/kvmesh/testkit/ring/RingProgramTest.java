@@ -20,8 +20,8 @@ class RingProgramTest {
     @Test
     void endsWithHowEvenTheRingIsAndHowMuchMoved() {
         assertThat(run("--members", "24")).isZero();
-        Matcher result = Pattern.compile(
-                        "RESULT members=24 max_over_fair=(\\S+) moved_over_minimum=(\\S+) max_over_fair_on_the_way=(\\S+)\n$")
+        Matcher result = Pattern.compile("RESULT members=24 max_over_fair=(\\S+) moved_over_minimum=(\\S+)"
+                        + " max_over_fair_on_the_way=(\\S+) partitions=1024\n$")
                 .matcher(text(out));
         assertThat(result.find()).as(text(out)).isTrue();
         assertThat(Double.parseDouble(result.group(1))).isBetween(1.0, 1.10);
