@@ -130,6 +130,11 @@ public interface FileSystem {
         /** Returns when all bytes written before the call are on stable storage. An error is final. */
         void sync() throws IOException;
 
+        /**
+         * Does now what the first write to each page would have to wait for. Changes nothing; nobody writes meanwhile.
+         */
+        default void touchPages() throws IOException {}
+
         long sizeBytes();
 
         @Override

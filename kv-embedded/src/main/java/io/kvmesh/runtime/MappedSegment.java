@@ -17,6 +17,9 @@ import org.jspecify.annotations.Nullable;
  * space does not come back, and Windows refuses to delete it.
  */
 final class MappedSegment implements SegmentFile {
+    /** The smallest page of any system. */
+    private static final int PAGE_BYTES = 4 << 10;
+
     private final Path file;
     private final long sizeBytes;
     private final boolean flushesDrive;
@@ -51,6 +54,24 @@ final class MappedSegment implements SegmentFile {
             throw failure(e);
         }
         markDirty((int) position, (int) position + length);
+    }
+
+    /** Writes, since a page that was only read faults again at its first write. */
+    @Override
+    public void touchPages() throws IOException {
+        MappedByteBuffer target = buffer;
+        if (target == null) {
+            throw new ClosedChannelException();
+        }
+        byte[] one = new byte[1];
+        try {
+            for (long at = 0; at < sizeBytes; at += PAGE_BYTES) {
+                target.get((int) at, one).put((int) at, one);
+                takeFault(target);
+            }
+        } catch (InternalError e) {
+            throw failure(e);
+        }
     }
 
     /**

@@ -205,6 +205,12 @@ final class OwnedFiles implements FileSystem {
         }
 
         @Override
+        public void touchPages() throws IOException {
+            requireHeld();
+            file.touchPages();
+        }
+
+        @Override
         public long sizeBytes() {
             return file.sizeBytes();
         }

@@ -257,6 +257,16 @@ abstract class FileSystemContract {
     }
 
     @Test
+    void touchingThePagesOfASegmentChangesNothing() throws IOException {
+        Path file = directory.resolve("segment");
+        try (SegmentFile segment = files.createSegment(file, 10_000)) {
+            segment.write(4_095, bytes("abc"), 0, 3);
+            segment.touchPages();
+        }
+        assertThat(text(file)).isEqualTo("\0".repeat(4_095) + "abc" + "\0".repeat(5_902));
+    }
+
+    @Test
     void aSegmentIsWrittenAtAnyPositionAndReadByOthers() throws IOException {
         Path file = directory.resolve("segment");
         try (SegmentFile segment = files.createSegment(file, 10_000)) {

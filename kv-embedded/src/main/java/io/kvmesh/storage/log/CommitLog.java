@@ -32,7 +32,7 @@ import org.slf4j.LoggerFactory;
  * <ol>
  *   <li>A frame is copied into the active segment; from then on it survives a crash of the process.
  *   <li>When the active segment is half full, the next one is prepared on the log lane, since filling it with zeros
- *       takes long. When it is not ready in time, the appending thread makes it.
+ *       and faulting its pages in takes long. When it is not ready in time, the appending thread makes it.
  *   <li>{@link #sync()} makes everything appended before durable, without holding the append lock meanwhile.
  *   <li>{@link #dropBefore} deletes the segments that no memtable needs, or keeps them to be the next ones.
  * </ol>
@@ -220,11 +220,16 @@ public final class CommitLog {
         prepareLock.lock();
         try {
             if (prepared == null && prepareRequested) {
-                prepared = create(sizeBytes);
+                LogSegment next = create(sizeBytes);
+                prepared = next;
+                // With a sync for each write, a page faults again after each sync anyway.
+                if (durability == Durability.PERIODIC) {
+                    next.content.touchPages();
+                }
             }
         } catch (IOException e) {
-            // Not final: the append that needs the segment tries again and reports the failure, if it still is one.
-            prepared = null;
+            // Not final: the append that needs the segment meets the failure and reports it, if it still is one.
+            LOG.debug("The next log segment is not ready", e);
         } finally {
             prepareLock.unlock();
         }
