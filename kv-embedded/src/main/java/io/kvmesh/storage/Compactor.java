@@ -1,5 +1,6 @@
 package io.kvmesh.storage;
 
+import io.kvmesh.api.Compaction;
 import io.kvmesh.api.CorruptDataException;
 import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.api.StoreException;
@@ -46,7 +47,8 @@ import org.slf4j.LoggerFactory;
  * <ol>
  *   <li>The picker chooses tables that no running merge has; their bytes must fit the disk once more, unless they are
  *       dropped unread.
- *   <li>The merge goes on in steps, so that other work of the lane comes between, and with pauses if it is to be slow.
+ *   <li>The merge goes on in steps, so that other work of the lane comes between. It pauses if it is to be slow,
+ *       and while callers read or write, unless merges fall behind.
  *   <li>One edit of the manifest takes the outputs in and the inputs out; then readers find the outputs, and the files
  *       of the inputs are deleted when the last reader has finished.
  * </ol>
@@ -60,6 +62,15 @@ final class Compactor {
     private static final long STEP_BYTES_MAX = 1L << 20;
     private static final long RETRY_NANOS = TimeUnit.SECONDS.toNanos(10);
 
+    /** While callers are active, a merge pauses for so many times what its step took. */
+    private static final int PAUSE_FOR_CALLERS = 2;
+
+    /** The same for a merge that only gives disk back. */
+    private static final int PAUSE_FOR_CALLERS_OF_SPACE = 15;
+
+    /** A step that a stalled disk or a stopped process has made long says nothing of the next one. */
+    private static final long PAUSE_FOR_CALLERS_NANOS_MAX = TimeUnit.MILLISECONDS.toNanos(100);
+
     private final FileSystem files;
     private final Clock clock;
     private volatile LongSupplier pastMicros;
@@ -72,6 +83,10 @@ final class Compactor {
     private final MapRegistry maps;
     private final ReadOnlyLatch latch;
     private final ReentrantLock appendLock;
+
+    /** A number that changes when somebody reads or writes. */
+    private final LongSupplier callerActivity;
+
     private final CompactionCounts counts = new CompactionCounts();
     private final CompactionPressure pressure = new CompactionPressure();
     private final List<Merger> mergers = new ArrayList<>();
@@ -108,7 +123,9 @@ final class Compactor {
             Manifest manifest,
             MapRegistry maps,
             ReadOnlyLatch latch,
-            ReentrantLock appendLock) {
+            ReentrantLock appendLock,
+            LongSupplier callerActivity) {
+        this.callerActivity = callerActivity;
         this.files = files;
         this.clock = clock;
         this.pastMicros = clock::wallMicros;
@@ -128,10 +145,15 @@ final class Compactor {
 
     /** A merge and the lock that its steps and its end take. */
     static final class Running {
+        static final long UNSEEN = -1;
+
         final CompactionJob job;
         final ReentrantLock lock = new ReentrantLock();
         /** Written under the lock, as what follows. */
         volatile boolean ended;
+        /** As it was after the last step. */
+        long callerActivity = UNSEEN;
+
         /** Whether the manifest may name the outputs. */
         boolean named;
         /** What the manifest has in the place of the inputs, and readers have not yet. */
@@ -241,8 +263,21 @@ final class Compactor {
                     }
                 }
             }
+            // Outside the monitor, since it reads the disk.
+            if (maps.all().stream().anyMatch(map -> map.overwrites().look(toSample(map)))) {
+                return 0;
+            }
             return blockedReason == null ? Job.WHEN_ASKED : RETRY_NANOS;
         }
+    }
+
+    /** None of a map with windows, whose tables are kept apart. */
+    private static List<TableReader> toSample(MapStore map) {
+        return map.policy().strategy() == Compaction.Strategy.TIME_WINDOW
+                ? List.of()
+                : map.view().tables().stream()
+                        .filter(table -> !table.isDamaged())
+                        .toList();
     }
 
     /** The next merge of a map; null if none is due, or has room. The caller holds the monitor. */
@@ -264,8 +299,9 @@ final class Compactor {
             return begin(map, all, cleared, config.partitions(), DroppedPartitions.NONE);
         }
         CompactionPicker picker = pickerOf(map);
-        Optional<CompactionPick> pick =
-                picker.pick(facts, free::containsKey, this::isRewritable, limitsOf(map), pastMicros.getAsLong());
+        Optional<CompactionPick> pick = picker.pick(
+                        facts, free::containsKey, this::isRewritable, limitsOf(map), pastMicros.getAsLong())
+                .or(() -> map.overwrites().pick(free.keySet()));
         if (pick.isEmpty()) {
             return null;
         }
@@ -371,7 +407,8 @@ final class Compactor {
             long beganNanos = clock.monotonicNanos();
             long bytes = merge.job.step(Math.min(STEP_BYTES_MAX, config.memtableBytes()));
             if (bytes > 0) {
-                return pauseNanos(bytes, clock.monotonicNanos() - beganNanos);
+                long tookNanos = clock.monotonicNanos() - beganNanos;
+                return Math.max(pauseNanos(bytes, tookNanos), pauseForCallers(merge, tookNanos));
             }
             replace(merge);
             end(merge, null);
@@ -403,6 +440,18 @@ final class Compactor {
         }
         long dueNanos = (long) ((double) bytes * TimeUnit.SECONDS.toNanos(1) / perSecond);
         return Math.max(0, dueNanos - tookNanos);
+    }
+
+    /** How long a merge leaves processor and disk to callers after a step. The caller holds the merge's lock. */
+    long pauseForCallers(Running merge, long tookNanos) {
+        long before = merge.callerActivity;
+        merge.callerActivity = callerActivity.getAsLong();
+        if (before == Running.UNSEEN || before == merge.callerActivity || pressure.isNear()) {
+            return 0;
+        }
+        boolean isForSpace = merge.job.pick().reason() == CompactionPick.Reason.OVERWRITTEN;
+        return Math.min(
+                PAUSE_FOR_CALLERS_NANOS_MAX, tookNanos * (isForSpace ? PAUSE_FOR_CALLERS_OF_SPACE : PAUSE_FOR_CALLERS));
     }
 
     /** Lets the outputs take the place of the inputs. */

@@ -27,6 +27,8 @@ final class MapStore {
     /** How many memtables of a map may wait for their flush, each of which a read may have to look at. */
     static final int WAITING_MEMTABLES_MAX = 4;
 
+    private final Overwrites overwrites = new Overwrites();
+
     private volatile MapDescriptor descriptor;
     private final Clearings.OfMap cleared;
     private final MemtableBudget budget;
@@ -50,6 +52,10 @@ final class MapStore {
         this.counts = counts;
         this.policy = policy;
         this.tableOptions = tableOptions;
+    }
+
+    Overwrites overwrites() {
+        return overwrites;
     }
 
     Compaction policy() {

@@ -102,7 +102,8 @@ final class StorageOpening {
             files.createDirectories(logDirectory);
             manifest = openManifest(random);
             opened.push(manifest);
-            compactor = new Compactor(files, clock, scheduler, config, cache, manifest, maps, latch, appendLock);
+            compactor = new Compactor(
+                    files, clock, scheduler, config, cache, manifest, maps, latch, appendLock, this::callerActivity);
             rewrites = new Rewrites(clock, maps, compactor);
             flusher = new Flusher(
                     files, scheduler, config, cache, manifest, maps, latch, appendLock, compactor::schedule);
@@ -308,5 +309,9 @@ final class StorageOpening {
                         (nowNanos - startedNanos) / 1_000_000_000L);
             }
         }
+    }
+
+    private long callerActivity() {
+        return readCounts.reads() + budget.totalBytes();
     }
 }

@@ -187,6 +187,11 @@ final class WriteThrottle {
 
         private volatile int overlappingTables;
 
+        /** Whether half as many tables overlap as slow writers down. */
+        boolean isNear() {
+            return overlappingTables >= SLOWED_TABLES / 2;
+        }
+
         /** States how many tables of one level lie over one partition at most. */
         void overlappingTables(int tables) {
             overlappingTables = tables;

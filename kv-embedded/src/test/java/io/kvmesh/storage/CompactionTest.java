@@ -24,12 +24,17 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
+import java.util.Random;
+import java.util.TreeMap;
 import java.util.stream.Stream;
 import org.assertj.core.api.Assertions;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Merges of tables in an engine on real files, step by step, with a clock that the test moves. */
 class CompactionTest {
@@ -69,6 +74,30 @@ class CompactionTest {
         StorageEngine reopened = open();
         expect(reopened, 3, 40);
         reopened.close();
+    }
+
+    /** Two tables are too few for a tier. The second has 3,000 keys from the given one on, the first from 0 on. */
+    @ParameterizedTest
+    @CsvSource({"0, 1", "1000, 1", "2500, 0", "3000, 0"})
+    void tablesAreMergedEarlyOnlyIfMuchOfThemIsOverwritten(int firstOfSecond, int merges) {
+        StorageEngine engine = fixture.open(fixture.config(Durability.PERIODIC, 32 << 20, 16 << 20));
+        Map<String, Cell> newest = new TreeMap<>();
+        for (int first : new int[] {0, firstOfSecond}) {
+            for (int i = first; i < first + 3_000; i++) {
+                byte[] value = new byte[1_000];
+                new Random(stampMicros).nextBytes(value);
+                Cell cell = Cell.of(value, new Version(stampMicros(), StorageFixture.NODE));
+                write(engine, "key" + i, cell);
+                newest.put("key" + i, cell);
+            }
+            flush(engine);
+        }
+
+        assertThat(engine.info().compactions().finishedCount()).isEqualTo(merges);
+        assertThat(engine.info().disk().sstableBytes()).isLessThan(newest.size() * 1_200L);
+        assertThat(engine.isCompacted()).isTrue();
+        newest.forEach((name, cell) -> assertThat(stored(engine, name)).isEqualTo(cell));
+        engine.close();
     }
 
     @Test
@@ -409,6 +438,33 @@ class CompactionTest {
         engine.close();
     }
 
+    @ParameterizedTest
+    @CsvSource({"false, 1", "true, 0"})
+    void aMergePausesOnlyWhileSomebodyReads(boolean reads, int mergesAtOnce) {
+        StorageEngine engine = open();
+        for (int round = 0; round < 4; round++) {
+            for (int i = 0; i < 1_000; i++) {
+                byte[] value = new byte[100];
+                new Random(stampMicros).nextBytes(value);
+                write(engine, "key" + stampMicros, Cell.of(value, new Version(stampMicros(), StorageFixture.NODE)));
+            }
+            engine.flush();
+        }
+        clock.ticking = true;
+
+        while (fixture.scheduler.offeredTasks() > 0) {
+            fixture.scheduler.runFirstOffered();
+            if (reads) {
+                assertThat(stored(engine, "absent")).isNull();
+            }
+        }
+
+        assertThat(engine.info().compactions().finishedCount()).isEqualTo(mergesAtOnce);
+        fixture.scheduler.runAll();
+        assertThat(engine.info().compactions().finishedCount()).isEqualTo(1);
+        engine.close();
+    }
+
     @Test
     void aWindowMustFitTheStrategy() {
         Assertions.assertThatIllegalArgumentException()
@@ -527,6 +583,9 @@ class CompactionTest {
     private static final class SetClock implements Clock {
         long micros = START_MICROS;
 
+        /** Whether work takes time. */
+        boolean ticking;
+
         @Override
         public long wallMicros() {
             return micros;
@@ -534,7 +593,7 @@ class CompactionTest {
 
         @Override
         public long monotonicNanos() {
-            return micros * 1_000;
+            return (ticking ? ++micros : micros) * 1_000;
         }
     }
 }

@@ -71,7 +71,7 @@ public final class ManualScheduler implements Scheduler {
         }
     }
 
-    private synchronized int offeredTasks() {
+    synchronized int offeredTasks() {
         return offered.size();
     }
 

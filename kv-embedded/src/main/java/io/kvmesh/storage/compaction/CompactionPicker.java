@@ -354,6 +354,8 @@ public final class CompactionPicker {
             DROPPABLE,
             /** Deletions in some of them hide much of the others. */
             DELETED,
+            /** Newer records in some of them hide much of the others. */
+            OVERWRITTEN,
             /** Somebody has asked for it. */
             ASKED,
             /** It has partitions that are given up. */

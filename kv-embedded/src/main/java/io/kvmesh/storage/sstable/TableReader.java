@@ -13,7 +13,9 @@ import io.kvmesh.storage.sstable.BlockCache.BlockFrames;
 import io.kvmesh.storage.sstable.TableFormat.Origins;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
@@ -163,6 +165,31 @@ public final class TableReader {
             }
             return lookup.blocks;
         }
+    }
+
+    /** Keys from so many blocks at even distances, with their versions. Leaves the cache as it is. */
+    public Map<Key, Version> sample(int count) {
+        Map<Key, Version> sample = new LinkedHashMap<>();
+        int partition = 0;
+        for (int i = 0; i < count; i++) {
+            int number = (int) ((2L * i + 1) * index.blocks() / (2L * count));
+            while (number >= index.firstBlock(partition) + index.blocks(partition)) {
+                partition++;
+            }
+            Block entries = partitionForWalk(partition);
+            int entry = number - index.firstBlock(partition);
+            Block block = blockForWalk(entries, partition, entry);
+            try {
+                int record = i % block.count();
+                sample.put(block.key(record), block.cell(record).version());
+            } catch (MalformedBytesException e) {
+                throw damaged(entries.entryOffset(entry), e);
+            } finally {
+                letGo(block);
+                letGo(entries);
+            }
+        }
+        return sample;
     }
 
     TableFile file() {
