@@ -1,14 +1,23 @@
 package io.kvmesh.runtime;
 
 import io.kvmesh.runtime.Blocking.StoreThread;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
 
-/** Waits by parking the calling thread. Stateless, safe for any thread. */
+/** Waits by parking the calling thread. In a crowd of callers it yields first. Safe for any thread. */
 public final class ParkingBlocking implements Blocking {
+    /** With fewer callers that wait, too little gets done meanwhile. */
+    private static final int CROWD = 3;
+
+    private static final int YIELDS_MAX = 2;
+
     private final Clock clock;
+    private final Yielding yielding;
+    private final AtomicInteger waitingCallers = new AtomicInteger();
 
     public ParkingBlocking(Clock clock) {
         this.clock = clock;
+        this.yielding = new Yielding(clock);
     }
 
     @Override
@@ -16,6 +25,26 @@ public final class ParkingBlocking implements Blocking {
         if (signal.isFired()) {
             return true;
         }
+        if (!mayWait()) {
+            return park(signal, deadlineNanos);
+        }
+        int crowd = waitingCallers.incrementAndGet();
+        int yields = crowd < CROWD ? 0 : YIELDS_MAX;
+        try {
+            // An interrupted thread is to learn of that from its wait.
+            while (yields > 0
+                    && !signal.isFired()
+                    && !Thread.currentThread().isInterrupted()
+                    && yielding.yieldIfItPays(crowd)) {
+                yields--;
+            }
+            return park(signal, deadlineNanos);
+        } finally {
+            waitingCallers.decrementAndGet();
+        }
+    }
+
+    private boolean park(Signal signal, long deadlineNanos) throws InterruptedException {
         signal.registerWaiter(Thread.currentThread());
         while (!signal.isFired()) {
             long remainingNanos = deadlineNanos - clock.monotonicNanos();

@@ -1,20 +1,23 @@
 package io.kvmesh.transport.jgroups;
 
+import io.kvmesh.runtime.SystemClock;
+import io.kvmesh.runtime.Yielding;
 import java.io.IOException;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.ArrayBlockingQueue;
-import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.LongAdder;
+import java.util.concurrent.locks.LockSupport;
 import java.util.function.Predicate;
 import org.jgroups.Address;
-import org.jgroups.EmptyMessage;
 import org.jgroups.Message;
 import org.jgroups.PhysicalAddress;
 import org.jgroups.protocols.Bundler;
@@ -27,8 +30,16 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * What waits to be sent: a bounded queue for each destination, and a thread that packs together what has gathered
- * there, so that no peer holds up another. Safe for any thread.
+ * What waits to be sent: a bounded queue for each destination, whose frames are packed together. Safe for any thread.
+ *
+ * <p>Waking a thread costs more than a small frame does. So a thread that is awake sends where it can:
+ * <ol>
+ *   <li>A thread that reads a socket sends what is due when it has handled all that had come.
+ *   <li>A caller that has the peer to itself sends at once.
+ *   <li>The frames of other callers gather while one <em>courier</em> for all peers wakes up.
+ *   <li>None of these waits for a peer. Dialling, large frames and a peer that does not read are left to a thread of
+ *       the queue, so that no peer holds up another.
+ * </ol>
  *
  * <p>The bundlers of JGroups keep the last thousand messages of each peer in memory, and the queue of the default one
  * can miscount after it was full, and then never wakes its thread again.
@@ -43,12 +54,14 @@ final class KvBundler implements Bundler {
     /** A larger batch saves no system calls worth the wait of its first message. */
     private static final int BATCH_BYTES = 64_000;
 
-    private static final int TAKEN_MAX = 1024;
+    /** After so long without a frame for a peer, no second one is worth waiting for. */
+    private static final long IDLE_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
+
+    /** A thread that has other work sends so many batches of one queue in a row, and then leaves it to its thread. */
+    private static final int BATCHES_IN_PASSING_MAX = 2;
+
     private static final int UNIT_BYTES = 8 << 10;
     private static final int UNIT_BYTES_KEPT = 4 * BATCH_BYTES;
-
-    /** Wakes a thread that has nothing left to send. */
-    private static final Message END = new EmptyMessage();
 
     private static final Logger LOG = LoggerFactory.getLogger(KvBundler.class);
 
@@ -58,15 +71,34 @@ final class KvBundler implements Bundler {
     private final LongAdder dropped = new LongAdder();
     private volatile boolean finishing;
 
+    /** Queues with frames that nobody sends yet. */
+    private final ConcurrentLinkedQueue<Queue> due = new ConcurrentLinkedQueue<>();
+
+    /** Whether the thread will call {@link #sendDue} before it waits. */
+    private final ThreadLocal<Boolean> gathering = ThreadLocal.withInitial(() -> false);
+
+    private final Thread courier;
+    private final AtomicBoolean courierCalled = new AtomicBoolean();
+
+    /** Changes with each unit that comes in. Threads that race may lose a count. */
+    private int unitsRead;
+
     /** Where the batches go. */
     interface Exit {
         /** Sends a unit that has its length in its first four bytes. May wait for the peer. */
         void send(Address destination, byte[] unit, int length) throws IOException;
+
+        /** As {@link #send}, if that needs no wait. Else nothing is sent, and the answer is false. */
+        default boolean offer(Address destination, byte[] unit, int length) throws IOException {
+            return false;
+        }
     }
 
     KvBundler(TransportThreads threads, Exit exit) {
         this.threads = threads;
         this.exit = exit;
+        courier = threads.newThread(this::carry, "courier");
+        courier.start();
     }
 
     /** Queues a message that names its source and its destination, or drops it if too many wait. Never blocks. */
@@ -76,8 +108,42 @@ final class KvBundler implements Bundler {
         if (queue == null && !finishing) {
             queue = open(message.getDest());
         }
-        if (queue == null || finishing || !queue.waiting.offer(message)) {
+        if (queue == null || finishing || !queue.add(message)) {
             dropped.increment();
+        } else if (gathering.get()) {
+            queue.markDue();
+        } else if (queue.isCallerAlone()) {
+            queue.sendInPassing();
+        } else if (queue.markDue() && !courierCalled.getAndSet(true)) {
+            LockSupport.unpark(courier);
+        }
+    }
+
+    /** The calling thread has read a unit, and promises to call {@link #sendDue} before it waits for the next one. */
+    void gather() {
+        gathering.set(true);
+        unitsRead++;
+    }
+
+    /** Sends what has gathered for any peer. Never blocks. */
+    void sendDue() {
+        for (Queue queue = due.poll(); queue != null; queue = due.poll()) {
+            queue.unmarkDue();
+            queue.sendInPassing();
+        }
+    }
+
+    private void carry() {
+        Yielding yielding = new Yielding(new SystemClock());
+        while (!finishing && !Thread.currentThread().isInterrupted()) {
+            if (courierCalled.get()) {
+                // Being woken puts this thread before callers that are about to add their frames.
+                yielding.yieldIfItPays(1);
+                courierCalled.set(false);
+                sendDue();
+            } else {
+                LockSupport.park(this);
+            }
         }
     }
 
@@ -138,10 +204,8 @@ final class KvBundler implements Bundler {
     void finish(long patienceMillis) throws InterruptedException {
         finishing = true;
         long deadlineNanos = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(patienceMillis);
-        for (Queue queue : queues.values()) {
-            // A thread whose queue is full is awake.
-            queue.waiting.offer(END);
-        }
+        LockSupport.unpark(courier);
+        queues.values().forEach(Queue::wake);
         for (Queue queue : queues.values()) {
             queue.thread.join(Math.max(1, TimeUnit.NANOSECONDS.toMillis(deadlineNanos - System.nanoTime())));
         }
@@ -153,12 +217,13 @@ final class KvBundler implements Bundler {
     @Override
     public void stop() {
         finishing = true;
+        LockSupport.unpark(courier);
         drop(destination -> true);
     }
 
     @Override
     public int size() {
-        return queues.values().stream().mapToInt(queue -> queue.waiting.size()).sum();
+        return queues.values().stream().mapToInt(Queue::size).sum();
     }
 
     @Override
@@ -171,17 +236,91 @@ final class KvBundler implements Bundler {
         return BATCH_BYTES;
     }
 
-    /** Its thread alone touches all but what waits. */
+    /** Guarded by its own monitor, which is not held while anybody sends. One thread at a time sends. */
     private final class Queue {
         private final Address destination;
-        private final BlockingQueue<Message> waiting = new ArrayBlockingQueue<>(QUEUE_MESSAGES_MAX);
-        private final List<Message> taken = new ArrayList<>();
-        private final Thread thread = threads.newThread(this::run, "send");
+        private final ArrayDeque<Message> waiting = new ArrayDeque<>();
+        private final Thread thread = threads.newThread(this::serve, "send");
         private volatile boolean stopped;
+        private boolean isDue;
+
+        /** Whether some thread sends, and goes on until nothing waits. */
+        private boolean sending;
+
+        /** Whether that is to be the queue's own thread. */
+        private boolean handedOver;
+
+        private long lastCaller;
+        private long lastCallNanos = System.nanoTime();
+        private int unitsReadAtLastCall;
+
+        /** The next batch. Used by the thread that sends, as the unit is. */
+        private final List<Message> taken = new ArrayList<>();
+
         private ByteArrayDataOutputStream unit = new ByteArrayDataOutputStream(UNIT_BYTES, true);
 
         Queue(Address destination) {
             this.destination = destination;
+        }
+
+        synchronized int size() {
+            return waiting.size();
+        }
+
+        synchronized boolean add(Message message) {
+            return waiting.size() < QUEUE_MESSAGES_MAX && waiting.add(message);
+        }
+
+        /** Whether no other frame is likely to come soon: the line was idle, or one thread asks and waits by turns. */
+        synchronized boolean isCallerAlone() {
+            long nowNanos = System.nanoTime();
+            long caller = Thread.currentThread().getId();
+            boolean isAlone =
+                    nowNanos - lastCallNanos > IDLE_NANOS || (caller == lastCaller && unitsRead != unitsReadAtLastCall);
+            lastCaller = caller;
+            lastCallNanos = nowNanos;
+            unitsReadAtLastCall = unitsRead;
+            return isAlone;
+        }
+
+        /** False if a thread sends already, and will find what waits. */
+        synchronized boolean markDue() {
+            if (!sending && !isDue) {
+                isDue = due.add(this);
+            }
+            return !sending;
+        }
+
+        synchronized void unmarkDue() {
+            isDue = false;
+        }
+
+        /** Sends what needs no wait, unless another thread sends. */
+        void sendInPassing() {
+            if (!claim()) {
+                return;
+            }
+            for (int batches = 0; hasNext(); batches++) {
+                if (batches == BATCHES_IN_PASSING_MAX || !sendNext(false)) {
+                    handOver();
+                    return;
+                }
+            }
+        }
+
+        private synchronized boolean claim() {
+            boolean wasFree = !sending;
+            sending = true;
+            return wasFree;
+        }
+
+        private synchronized void handOver() {
+            handedOver = true;
+            notifyAll();
+        }
+
+        synchronized void wake() {
+            notifyAll();
         }
 
         void stop() {
@@ -189,75 +328,98 @@ final class KvBundler implements Bundler {
             thread.interrupt();
         }
 
-        /** Outlives whatever fails, as a lack of memory does: a queue without its thread would never send again. */
-        private void run() {
-            boolean goesOn = true;
-            while (goesOn) {
-                try {
-                    goesOn = sendNext();
-                } catch (InterruptedException e) {
-                    goesOn = false;
-                } catch (Throwable e) {
-                    taken.clear();
+        private void serve() {
+            try {
+                while (awaitTurn()) {
+                    while (hasNext()) {
+                        sendNext(true);
+                    }
                 }
+            } catch (InterruptedException e) {
+                stopped = true;
             }
         }
 
-        /** Waits for frames and sends what has gathered. Returns whether there may be more. */
-        private boolean sendNext() throws InterruptedException {
-            if (stopped) {
-                return false;
+        /** False at the end, when all is sent. */
+        private synchronized boolean awaitTurn() throws InterruptedException {
+            while (!handedOver && !stopped && !(finishing && !sending)) {
+                wait();
             }
-            Message first = finishing ? waiting.poll() : waiting.take();
-            if (first == null || first == END) {
-                return false;
+            boolean hasWork = !stopped && (handedOver || !waiting.isEmpty());
+            handedOver = false;
+            sending |= hasWork;
+            return hasWork;
+        }
+
+        /** Ends the turn of the thread that sends if nothing is left. */
+        private synchronized boolean hasNext() {
+            sending = !stopped && !(taken.isEmpty() && waiting.isEmpty());
+            if (finishing && !sending) {
+                notifyAll();
             }
-            taken.add(first);
-            waiting.drainTo(taken, TAKEN_MAX);
-            if (finishing) {
-                taken.remove(END);
+            return sending;
+        }
+
+        /**
+         * Sends one batch, or loses it. Throws nothing, not even for lack of memory: a turn that never ended would
+         * silence the peer. False if the batch has to wait for the peer, and may not.
+         */
+        private boolean sendNext(boolean mayWait) {
+            try {
+                if (take() > BATCH_BYTES && !mayWait) {
+                    return false;
+                }
+                int length = pack();
+                if (mayWait) {
+                    exit.send(destination, unit.buffer(), length);
+                } else if (!exit.offer(destination, unit.buffer(), length)) {
+                    return false;
+                }
+                if (unit.capacity() > UNIT_BYTES_KEPT) {
+                    unit = new ByteArrayDataOutputStream(UNIT_BYTES, true);
+                }
+            } catch (Throwable e) {
+                reportLoss(e);
             }
-            sendTaken();
             taken.clear();
             return true;
         }
 
-        private void sendTaken() {
-            int begin = 0;
-            while (begin < taken.size() && !stopped) {
-                int end = begin + 1;
-                long bytes = taken.get(begin).getLength();
-                while (end < taken.size() && bytes + taken.get(end).getLength() <= BATCH_BYTES) {
-                    bytes += taken.get(end).getLength();
-                    end++;
-                }
-                try {
-                    send(taken.subList(begin, end));
-                } catch (IOException | RuntimeException | Error e) {
-                    LOG.debug("{} frames to {} are lost: {}", end - begin, destination, e.toString());
-                }
-                begin = end;
+        private void reportLoss(Throwable reason) {
+            try {
+                LOG.debug("{} frames to {} are lost: {}", taken.size(), destination, reason.toString());
+            } catch (Throwable unreported) {
+                // There is no memory for a line in the log either.
             }
         }
 
-        private void send(List<Message> messages) throws IOException {
+        /** Fills the batch up, and returns its bytes. */
+        private synchronized long take() {
+            long bytes = 0;
+            for (int i = 0; i < taken.size(); i++) {
+                bytes += taken.get(i).getLength();
+            }
+            while (!waiting.isEmpty()
+                    && (taken.isEmpty() || bytes + waiting.getFirst().getLength() <= BATCH_BYTES)) {
+                bytes += waiting.getFirst().getLength();
+                taken.add(waiting.removeFirst());
+            }
+            return bytes;
+        }
+
+        /** Returns the length of the unit. */
+        private int pack() throws IOException {
             unit.position(0);
             unit.writeInt(0);
-            if (messages.size() == 1) {
-                Util.writeMessage(messages.get(0), unit, false);
+            if (taken.size() == 1) {
+                Util.writeMessage(taken.get(0), unit, false);
             } else {
-                Util.writeMessageList(destination, messages.get(0).getSrc(), null, messages, unit, false);
+                Util.writeMessageList(destination, taken.get(0).getSrc(), null, taken, unit, false);
             }
             int length = unit.position();
             Bits.writeInt(length - Integer.BYTES, unit.buffer(), 0);
             Bits.writeShort(WireParser.VERSION, unit.buffer(), Integer.BYTES);
-            try {
-                exit.send(destination, unit.buffer(), length);
-            } finally {
-                if (unit.capacity() > UNIT_BYTES_KEPT) {
-                    unit = new ByteArrayDataOutputStream(UNIT_BYTES, true);
-                }
-            }
+            return length;
         }
     }
 }

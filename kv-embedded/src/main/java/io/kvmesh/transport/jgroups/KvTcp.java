@@ -60,7 +60,7 @@ final class KvTcp extends TP implements PeerSockets.Receiver {
     KvTcp(InetAddress host, int port, @Nullable SSLContext tls, TransportThreads threads, WireParser parser)
             throws IOException {
         this.parser = parser;
-        queues = new KvBundler(threads, this::send);
+        queues = new KvBundler(threads, new Sockets());
         setThreadFactory(threads);
         useVirtualThreads(false);
         getThreadPool().setMinThreads(2).setMaxThreads(16);
@@ -143,9 +143,23 @@ final class KvTcp extends TP implements PeerSockets.Receiver {
         sockets.close();
     }
 
-    /** Called by the thread of a queue. */
-    private void send(Address destination, byte[] unit, int length) throws IOException {
-        sockets.send(addressesOf(destination), heard.get(destination), unit, 0, length);
+    /** The way from the queues to the sockets. */
+    private final class Sockets implements KvBundler.Exit {
+        @Override
+        public void send(Address destination, byte[] unit, int length) throws IOException {
+            sockets.send(addressesOf(destination), heard.get(destination), unit, 0, length);
+        }
+
+        @Override
+        public boolean offer(Address destination, byte[] unit, int length) throws IOException {
+            PeerSockets.Connection open = sockets.openTo(addressesOf(destination), heard.get(destination));
+            return open != null && open.offer(unit, length);
+        }
+    }
+
+    @Override
+    public void onDrained() {
+        queues.sendDue();
     }
 
     @Override
@@ -157,6 +171,7 @@ final class KvTcp extends TP implements PeerSockets.Receiver {
                             + " and " + UNIT_BYTES_MAX));
         }
         byte[] unit = readWhole(in, length);
+        queues.gather();
         try {
             parser.parse(unit, source -> noteHeard(JGroupsTransport.addressOf(source), connection));
         } catch (MalformedBytesException e) {

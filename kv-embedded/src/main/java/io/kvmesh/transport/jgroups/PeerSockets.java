@@ -20,6 +20,9 @@ import java.net.SocketAddress;
 import java.net.SocketException;
 import java.net.SocketTimeoutException;
 import java.nio.ByteBuffer;
+import java.nio.channels.ClosedChannelException;
+import java.nio.channels.ServerSocketChannel;
+import java.nio.channels.SocketChannel;
 import java.util.Arrays;
 import java.util.Comparator;
 import java.util.HashSet;
@@ -30,6 +33,7 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
+import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
 import javax.net.ssl.SSLContext;
@@ -85,7 +89,7 @@ final class PeerSockets {
 
     private static final int BACKLOG = 256;
     private static final int WATCH_MILLIS = 500;
-    private static final int READ_BUFFER_BYTES = 64 << 10;
+
     private static final byte[] COOKIE = {'b', 'e', 'l', 'a'};
     private static final int GOODBYE = -5;
     private static final Logger LOG = LoggerFactory.getLogger(PeerSockets.class);
@@ -116,6 +120,9 @@ final class PeerSockets {
     interface Receiver {
         /** Reads exactly one unit of so many bytes. An exception closes the connection. */
         void read(IpAddress peer, Connection connection, DataInput in, int length) throws IOException;
+
+        /** All that had come on a connection is read, and its thread may wait now. */
+        default void onDrained() {}
 
         /**
          * A connection was closed because the two sides do not get along: one does not speak TLS, say, or does not
@@ -153,7 +160,7 @@ final class PeerSockets {
         if (tls != null) {
             requireKey(tls);
         }
-        listening = new ServerSocket();
+        listening = ServerSocketChannel.open().socket();
         try {
             listening.setReuseAddress(true);
             listening.bind(new InetSocketAddress(host, port), BACKLOG);
@@ -209,13 +216,19 @@ final class PeerSockets {
      */
     void send(List<IpAddress> peer, @Nullable Connection heard, byte[] units, int offset, int length)
             throws IOException {
-        Connection connection = connectionTo(peer, heard);
-        try {
-            connection.write(units, offset, length);
-        } catch (IOException e) {
-            end(connection);
-            throw e;
+        connectionTo(peer, heard).write(units, offset, length);
+    }
+
+    /** The connection on which {@link #send} would send without dialling; null if there is none. */
+    @Nullable
+    Connection openTo(List<IpAddress> peer, @Nullable Connection heard) {
+        for (int i = 0; i < peer.size(); i++) {
+            Connection open = sending.get(peer.get(i));
+            if (open != null) {
+                return open;
+            }
         }
+        return heard != null && heard.isOpen() && !heard.isRetired && connections.contains(heard) ? heard : null;
     }
 
     /** Closes the connections to others than these, also under threads that are stuck in sending. */
@@ -310,14 +323,9 @@ final class PeerSockets {
     // ---- dialling ----
 
     private Connection connectionTo(List<IpAddress> peer, @Nullable Connection heard) throws IOException {
-        for (IpAddress address : peer) {
-            Connection open = sending.get(address);
-            if (open != null) {
-                return open;
-            }
-        }
-        if (heard != null && heard.isOpen() && !heard.isRetired && connections.contains(heard)) {
-            return heard;
+        Connection open = openTo(peer, heard);
+        if (open != null) {
+            return open;
         }
         IOException failure = new IOException("no address is known");
         for (IpAddress address : peer) {
@@ -332,7 +340,7 @@ final class PeerSockets {
 
     /** Opens a connection, or yields the one that the peer or another thread has opened meanwhile. */
     private Connection dial(IpAddress to) throws IOException {
-        Connection connection = new Connection(new Socket(), to);
+        Connection connection;
         synchronized (sending) {
             while (dialled.contains(to)) {
                 awaitOtherDial();
@@ -341,6 +349,7 @@ final class PeerSockets {
             if (other != null) {
                 return other;
             }
+            connection = new Connection(SocketChannel.open().socket(), to);
             dialled.add(to);
         }
         boolean isOpened = false;
@@ -501,6 +510,7 @@ final class PeerSockets {
             LOG.debug("{} brought no frames: {}", connection, e.toString());
         } finally {
             end(connection);
+            receiver.onDrained();
         }
     }
 
@@ -510,6 +520,7 @@ final class PeerSockets {
         Throwable cause = reason instanceof SSLException && reason.getCause() != null ? reason.getCause() : reason;
         boolean isBroken = cause instanceof EOFException
                 || cause instanceof SocketException
+                || cause instanceof ClosedChannelException
                 || cause instanceof SocketTimeoutException;
         if (!isBroken && !closed) {
             receiver.onRefused(connection.peer, connection.socket.getRemoteSocketAddress(), reason);
@@ -539,6 +550,12 @@ final class PeerSockets {
 
         /** When bytes have last come in or gone out. */
         private volatile long passedNanos = bornNanos;
+
+        /** Held for a whole unit. */
+        private final ReentrantLock writing = new ReentrantLock();
+
+        /** Null until the socket is connected. */
+        private volatile @Nullable EagerSocket eager;
 
         private @Nullable DataInputStream in;
         private @Nullable OutputStream out;
@@ -596,16 +613,22 @@ final class PeerSockets {
         private void shakeHands(boolean asClient) throws IOException {
             socket.setTcpNoDelay(true);
             socket.setKeepAlive(true);
-            Socket used = socket;
+            EagerSocket below = new EagerSocket(socket.getChannel(), receiver::onDrained);
+            eager = below;
+            if (socket.isClosed()) {
+                // The thread that closed it may have missed the selector.
+                below.close();
+            }
+            Socket used = below;
             if (tls != null) {
                 SSLSocket secured = (SSLSocket) tls.getSocketFactory()
-                        .createSocket(socket, socket.getInetAddress().getHostAddress(), socket.getPort(), true);
+                        .createSocket(below, socket.getInetAddress().getHostAddress(), socket.getPort(), true);
                 secured.setUseClientMode(asClient);
                 secured.setNeedClientAuth(!asClient);
                 startHandshake(secured);
                 used = secured;
             }
-            in = new DataInputStream(new BufferedInputStream(watched(used.getInputStream()), READ_BUFFER_BYTES));
+            in = new DataInputStream(new BufferedInputStream(watched(used.getInputStream())));
             out = used.getOutputStream();
         }
 
@@ -665,19 +688,59 @@ final class PeerSockets {
             return Objects.requireNonNull(in, "the connection is not open");
         }
 
+        /** Waits while the peer does not read. */
         void write(byte[] bytes, int offset, int length) throws IOException {
-            OutputStream opened = Objects.requireNonNull(out, "the connection is not open");
-            synchronized (opened) {
+            boolean isWhole = false;
+            writing.lock();
+            try {
                 for (int written = 0; written < length; written += PIECE_BYTES) {
-                    opened.write(bytes, offset + written, Math.min(PIECE_BYTES, length - written));
-                    passedNanos = clock.getAsLong();
+                    Objects.requireNonNull(eager, "the connection is not open").awaitClear();
+                    writePiece(bytes, offset + written, Math.min(PIECE_BYTES, length - written));
                 }
+                isWhole = true;
+            } finally {
+                endWriting(isWhole);
+            }
+        }
+
+        /** Never waits. False if nothing was written, since others write, or the peer is behind with reading. */
+        boolean offer(byte[] unit, int length) throws IOException {
+            if (!writing.tryLock()) {
+                return false;
+            }
+            boolean isWhole = false;
+            try {
+                boolean isTaken = Objects.requireNonNull(eager, "the connection is not open")
+                        .isClear();
+                if (isTaken) {
+                    writePiece(unit, 0, length);
+                }
+                isWhole = true;
+                return isTaken;
+            } finally {
+                endWriting(isWhole);
+            }
+        }
+
+        private void writePiece(byte[] bytes, int offset, int length) throws IOException {
+            Objects.requireNonNull(out, "the connection is not open").write(bytes, offset, length);
+            passedNanos = clock.getAsLong();
+        }
+
+        /** Behind a part of a unit the peer could not find the next one. */
+        private void endWriting(boolean isWhole) {
+            try {
+                if (!isWhole) {
+                    end(this);
+                }
+            } finally {
+                writing.unlock();
             }
         }
 
         void finishSending() {
             try {
-                socket.shutdownOutput();
+                Objects.requireNonNullElse(eager, socket).shutdownOutput();
             } catch (IOException e) {
                 LOG.debug("{} has ended before", this, e);
             }
@@ -687,6 +750,10 @@ final class PeerSockets {
         void close() {
             try {
                 socket.close();
+                EagerSocket connected = eager;
+                if (connected != null) {
+                    connected.close();
+                }
             } catch (IOException e) {
                 LOG.debug("closing {} failed", this, e);
             }

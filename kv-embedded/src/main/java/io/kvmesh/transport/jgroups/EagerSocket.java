@@ -1,0 +1,291 @@
+package io.kvmesh.transport.jgroups;
+
+import java.io.BufferedInputStream;
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.InterruptedIOException;
+import java.io.OutputStream;
+import java.net.InetAddress;
+import java.net.Socket;
+import java.net.SocketException;
+import java.nio.ByteBuffer;
+import java.nio.channels.CancelledKeyException;
+import java.nio.channels.ClosedSelectorException;
+import java.nio.channels.SelectionKey;
+import java.nio.channels.Selector;
+import java.nio.channels.SocketChannel;
+import java.util.ArrayDeque;
+import java.util.Objects;
+
+/**
+ * A connected socket whose writes never wait, so that any thread may send. One thread at a time reads; any may write
+ * or close.
+ *
+ * <ol>
+ *   <li>A write gives the system what it takes at once. The rest goes into a backlog.
+ *   <li>The reading thread sends the backlog whenever the system has room.
+ *   <li>Writers bound the backlog: they add to it only when it {@linkplain #isClear is empty}.
+ * </ol>
+ *
+ * It is a {@link Socket} so that TLS can lie on top, and has the methods that TLS asks of the socket below.
+ */
+final class EagerSocket extends Socket {
+    /** TLS reads a record in two parts, each of which would be a system call. */
+    private static final int READ_BUFFER_BYTES = 64 << 10;
+
+    private final SocketChannel channel;
+    private final Socket plain;
+    private final Selector selector;
+    private final SelectionKey key;
+    private final Runnable beforeWaiting;
+    private final InputStream in = new BufferedInputStream(new Unbuffered(), READ_BUFFER_BYTES);
+
+    /** Guarded by its own monitor, under which all writes to the channel are made. */
+    private final ArrayDeque<ByteBuffer> backlog = new ArrayDeque<>();
+
+    private volatile boolean clear = true;
+
+    /** Whether the output ends behind the backlog. Guarded by the backlog. */
+    private boolean ending;
+
+    /** Whether the last read took all that had come, so that another one would find nothing. */
+    private boolean drained;
+
+    /** @param beforeWaiting run by the reading thread when it has used up what had come */
+    EagerSocket(SocketChannel channel, Runnable beforeWaiting) throws IOException {
+        this.channel = channel;
+        this.plain = channel.socket();
+        this.beforeWaiting = beforeWaiting;
+        // From here on an interrupt of a writer does not close the channel.
+        channel.configureBlocking(false);
+        selector = Selector.open();
+        try {
+            key = channel.register(selector, SelectionKey.OP_READ);
+        } catch (Throwable e) {
+            selector.close();
+            throw e;
+        }
+    }
+
+    /** Whether the system has taken all that was written. */
+    boolean isClear() {
+        return clear;
+    }
+
+    /** Waits until the system has taken all that was written. */
+    void awaitClear() throws IOException {
+        synchronized (backlog) {
+            while (!clear) {
+                if (isClosed()) {
+                    throw new SocketException("the socket is closed");
+                }
+                try {
+                    backlog.wait();
+                } catch (InterruptedException e) {
+                    Thread.currentThread().interrupt();
+                    throw new InterruptedIOException("interrupted while the peer did not read");
+                }
+            }
+        }
+    }
+
+    private void write(ByteBuffer bytes) throws IOException {
+        synchronized (backlog) {
+            if (clear) {
+                channel.write(bytes);
+            }
+            if (bytes.hasRemaining()) {
+                backlog.add(ByteBuffer.allocate(bytes.remaining()).put(bytes).flip());
+                clear = false;
+                key.interestOps(SelectionKey.OP_READ | SelectionKey.OP_WRITE);
+                selector.wakeup();
+            }
+        }
+    }
+
+    private void sendBacklog() throws IOException {
+        synchronized (backlog) {
+            for (ByteBuffer next = backlog.peek(); next != null; next = backlog.peek()) {
+                channel.write(next);
+                if (next.hasRemaining()) {
+                    return;
+                }
+                backlog.remove();
+            }
+            clear = true;
+            backlog.notifyAll();
+            key.interestOps(SelectionKey.OP_READ);
+            if (ending) {
+                channel.shutdownOutput();
+            }
+        }
+    }
+
+    private int read(ByteBuffer into) throws IOException {
+        int count = 0;
+        while (count == 0 && into.hasRemaining()) {
+            beforeWaiting.run();
+            if (drained) {
+                select();
+            }
+            if (!clear) {
+                sendBacklog();
+            }
+            count = channel.read(into);
+            drained = into.hasRemaining();
+        }
+        return count;
+    }
+
+    private void select() throws IOException {
+        selector.select(ready -> {});
+        if (Thread.currentThread().isInterrupted()) {
+            throw new SocketException("the reading thread was interrupted");
+        }
+    }
+
+    /** A channel reports a broken connection in many types. TLS and the callers know that of sockets. */
+    private static SocketException broken(Exception cause) {
+        SocketException broken =
+                new SocketException(Objects.requireNonNullElse(cause.getMessage(), "the socket is closed"));
+        broken.initCause(cause);
+        return broken;
+    }
+
+    private final class Unbuffered extends InputStream {
+        @Override
+        public int read(byte[] bytes, int offset, int length) throws IOException {
+            try {
+                return EagerSocket.this.read(ByteBuffer.wrap(bytes, offset, length));
+            } catch (IOException | ClosedSelectorException | CancelledKeyException e) {
+                throw broken(e);
+            }
+        }
+
+        @Override
+        public int read() throws IOException {
+            byte[] one = new byte[1];
+            return read(one, 0, 1) < 0 ? -1 : one[0] & 0xFF;
+        }
+    }
+
+    @Override
+    public InputStream getInputStream() {
+        return in;
+    }
+
+    @Override
+    public OutputStream getOutputStream() {
+        return new OutputStream() {
+            @Override
+            public void write(byte[] bytes, int offset, int length) throws IOException {
+                try {
+                    EagerSocket.this.write(ByteBuffer.wrap(bytes, offset, length));
+                } catch (IOException | CancelledKeyException e) {
+                    throw broken(e);
+                }
+            }
+
+            @Override
+            public void write(int value) throws IOException {
+                write(new byte[] {(byte) value}, 0, 1);
+            }
+        };
+    }
+
+    /** Takes effect behind the backlog. */
+    @Override
+    public void shutdownOutput() throws IOException {
+        synchronized (backlog) {
+            ending = true;
+            if (clear) {
+                channel.shutdownOutput();
+            }
+        }
+    }
+
+    /** Frees all threads that wait. The system gets the channel back once the selector is closed. */
+    @Override
+    @SuppressWarnings("UnsynchronizedOverridesSynchronized") // channel and selector guard themselves
+    public void close() throws IOException {
+        try (selector) {
+            channel.close();
+        } finally {
+            synchronized (backlog) {
+                backlog.notifyAll();
+            }
+        }
+    }
+
+    @Override
+    public boolean isClosed() {
+        return !channel.isOpen();
+    }
+
+    @Override
+    public boolean isConnected() {
+        return true;
+    }
+
+    @Override
+    public boolean isBound() {
+        return true;
+    }
+
+    @Override
+    public void shutdownInput() throws IOException {
+        channel.shutdownInput();
+    }
+
+    @Override
+    public boolean isInputShutdown() {
+        return plain.isInputShutdown();
+    }
+
+    @Override
+    public boolean isOutputShutdown() {
+        return plain.isOutputShutdown();
+    }
+
+    @Override
+    public InetAddress getInetAddress() {
+        return plain.getInetAddress();
+    }
+
+    @Override
+    public int getPort() {
+        return plain.getPort();
+    }
+
+    @Override
+    public InetAddress getLocalAddress() {
+        return plain.getLocalAddress();
+    }
+
+    @Override
+    public int getLocalPort() {
+        return plain.getLocalPort();
+    }
+
+    /** The inherited method would open a socket of its own to find out. */
+    @Override
+    public int getSoLinger() {
+        return -1;
+    }
+
+    /** Reads have no time limit: a connection that takes too long is closed by another thread. */
+    @Override
+    @SuppressWarnings("UnsynchronizedOverridesSynchronized")
+    public int getSoTimeout() {
+        return 0;
+    }
+
+    @Override
+    @SuppressWarnings("UnsynchronizedOverridesSynchronized")
+    public void setSoTimeout(int millis) {}
+
+    @Override
+    public String toString() {
+        return plain.toString();
+    }
+}
