@@ -274,9 +274,13 @@ public final class ReadOperation extends Operation<Cell> {
      * turns.
      */
     private List<NodeId> preference(ReplicaPlan plan) {
-        boolean spreads = !plan.targets().contains(context.self())
-                && context.replica().cache().hotKeys().isHot(map.id(), key);
-        List<NodeId> near = plan.nearFirst(spreads ? context.slowReplicas().nextTurn() : 0);
+        List<NodeId> near;
+        if (plan.targets().contains(context.self())) {
+            near = plan.fromSelfOn();
+        } else {
+            boolean isHot = context.replica().cache().hotKeys().isHot(map.id(), key);
+            near = plan.nearFirst(isHot ? context.slowReplicas().nextTurn() : 0);
+        }
         List<NodeId> preferred =
                 context.slowReplicas().ordered(near, context.clock().monotonicNanos());
         int at = preferred.indexOf(context.self());

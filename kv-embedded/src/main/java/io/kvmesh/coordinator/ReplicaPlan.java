@@ -200,21 +200,43 @@ final class ReplicaPlan {
 
     /** @param turn by how many places the near ones are rotated */
     List<NodeId> nearFirst(int turn) {
-        String here = view.dataCenter();
-        boolean allAreNear =
-                here == null || view.ring().replication().byDataCenter().size() <= 1;
-        if (allAreNear && turn == 0) {
+        if (turn == 0 && areAllNear()) {
             return targets;
         }
         List<NodeId> ordered = new ArrayList<>(targets.size());
         List<NodeId> far = new ArrayList<>(targets.size());
         for (NodeId replica : targets) {
-            RingMember member = view.ring().member(replica);
-            (allAreNear || (member != null && member.dataCenter().equals(here)) ? ordered : far).add(replica);
+            (isNear(replica) ? ordered : far).add(replica);
         }
         Collections.rotate(ordered, turn);
         ordered.addAll(far);
         return ordered;
+    }
+
+    /**
+     * The targets for a member that is one of them: itself, then the near ones by their identities from its own on. So
+     * a member asks the same other one for most keys, its questions share frames, and each member is asked by as many.
+     */
+    List<NodeId> fromSelfOn() {
+        long self = view.self().value();
+        List<NodeId> ordered = new ArrayList<>(targets);
+        ordered.sort((one, other) -> isNear(one) != isNear(other)
+                ? Boolean.compare(isNear(other), isNear(one))
+                : Long.compareUnsigned(one.value() - self, other.value() - self));
+        return ordered;
+    }
+
+    private boolean areAllNear() {
+        return view.dataCenter() == null
+                || view.ring().replication().byDataCenter().size() <= 1;
+    }
+
+    private boolean isNear(NodeId replica) {
+        if (areAllNear()) {
+            return true;
+        }
+        RingMember member = view.ring().member(replica);
+        return member != null && member.dataCenter().equals(view.dataCenter());
     }
 
     /** The first targets in some order that are as many as the level asks for. */

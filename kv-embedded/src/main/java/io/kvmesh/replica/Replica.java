@@ -78,6 +78,10 @@ public final class Replica {
         void onNotAdmitted(Verdict verdict);
     }
 
+    Clock clock() {
+        return clock;
+    }
+
     public RingFence fence() {
         return fence;
     }

@@ -19,6 +19,7 @@ import io.kvmesh.replica.ReplicaMessages.Head;
 import io.kvmesh.replica.ReplicaMessages.KeyOfMap;
 import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.replica.RingFence.Verdict;
+import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.Invariants;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
@@ -27,6 +28,7 @@ import io.kvmesh.transport.InboundRequest;
 import io.kvmesh.transport.Messenger;
 import io.kvmesh.transport.Verb;
 import java.util.Objects;
+import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -37,22 +39,35 @@ import org.jspecify.annotations.Nullable;
  *       counts the answer as a durable copy.
  *   <li>A write from another data centre is passed on to the other replicas here, which answer the coordinator.
  *   <li>A read is answered on the transport's thread when memory holds the answer, else on the read lane.
+ *       While files answer faster than a thread wakes up, as from the system's cache, the transport's thread reads
+ *       them.
  *   <li>What the {@link RingFence} does not admit is refused with the state of the ring that this member knows.
  *   <li>Pages of many keys are the {@link PageService}'s.
  *   <li>A map's descriptor is stored on the flush lane, since that syncs a file.
  * </ol>
  */
 public final class ReplicaService {
+    /** A read of a file that takes longer than this is worth another thread. */
+    private static final long QUICK_READ_NANOS = TimeUnit.MICROSECONDS.toNanos(50);
+
+    /** So many quick reads make files count as quick. One read of 6 ms undoes that. */
+    private static final int QUICK_READS = 120;
+
     private final StorageEngine engine;
     private final HybridClock clock;
+    private final Clock time;
     private final Scheduler scheduler;
     private final Replica replica;
     private final RingFence fence;
     private final PageService pages;
 
+    /** Quick reads of files, less what slow ones took. Threads that race may lose a count. */
+    private volatile int quickReads;
+
     public ReplicaService(StorageEngine engine, HybridClock clock, Scheduler scheduler, Replica replica) {
         this.engine = engine;
         this.clock = clock;
+        this.time = replica.clock();
         this.scheduler = scheduler;
         this.replica = replica;
         this.fence = replica.fence();
@@ -160,6 +175,8 @@ public final class ReplicaService {
             ByteWriter reply = answer.read(request, head.of(), true);
             if (reply != null) {
                 reply(request, head, reply);
+            } else if (quickReads >= QUICK_READS) {
+                readFromDisk(request, head, answer);
             } else if (!scheduler.offer(Lane.READ, () -> readFromDisk(request, head, answer))) {
                 request.replyOverloaded();
             }
@@ -173,7 +190,11 @@ public final class ReplicaService {
             return;
         }
         try {
+            long beganNanos = time.monotonicNanos();
             ByteWriter reply = answer.read(request, head.of(), false);
+            long slowness = (time.monotonicNanos() - beganNanos) / QUICK_READ_NANOS;
+            quickReads = (int)
+                    Math.max(0, Math.min(2 * QUICK_READS, slowness == 0 ? quickReads + 1 : quickReads - slowness));
             Invariants.check(reply != null, "a read that may use the disk has an answer");
             reply(request, head, Objects.requireNonNull(reply));
         } catch (KvException e) {

@@ -16,6 +16,7 @@ import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
 import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
+import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.DiskFileSystem;
 import io.kvmesh.runtime.RandomSource;
 import io.kvmesh.runtime.SystemClock;
@@ -43,7 +44,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** What a replica answers to requests that know another state of the ring than it does. */
+/** What a replica answers to requests that know another state of the ring, and on which thread it reads. */
 class ReplicaServiceTest {
     private static final MapDescriptor MAP = MapDescriptor.of("cities", "string.1", "string.1");
     private static final MapDescriptor UNKNOWN = MapDescriptor.of("towns", "string.1", "string.1");
@@ -58,15 +59,16 @@ class ReplicaServiceTest {
     private final ManualScheduler scheduler = new ManualScheduler();
     private final RingFence fence = new RingFence();
     private final Handlers handlers = new Handlers();
+    private final Steps steps = new Steps();
     private StorageEngine engine;
 
     @BeforeEach
     void open() {
         StorageConfig config =
-                new StorageConfig(directory, 16, Durability.PERIODIC, 1_000_000, 1 << 20, 1 << 20, 512, 1 << 20);
+                new StorageConfig(directory, 16, Durability.PERIODIC, 1_000_000, 1 << 20, 1 << 20, 512, 0);
         engine = StorageEngine.open(config, new DiskFileSystem(), clock, scheduler, RandomSource.seeded(1));
         engine.createMap(MAP);
-        new ReplicaService(engine, stamps, scheduler, new Replica(engine, fence, new SystemClock())).register(handlers);
+        new ReplicaService(engine, stamps, scheduler, new Replica(engine, fence, steps)).register(handlers);
         fence.adopt(state(5), new long[] {1, 4, 5});
     }
 
@@ -95,6 +97,55 @@ class ReplicaServiceTest {
         scheduler.runOffered();
         assertThat(request.replies).hasSize(1);
         return new ByteReader(request.replies.get(0));
+    }
+
+    @Test
+    void filesAreReadOnTheTransportsThreadOnlyWhileTheyAreQuick() {
+        ask(Verb.REPLICA_WRITE, MAP, 5);
+        engine.flush();
+        steps.stepNanos = 100_000;
+        for (int i = 0; i < 200; i++) {
+            assertThat(isReadAtOnce()).isFalse();
+        }
+
+        steps.stepNanos = 10_000;
+        for (int i = 0; i < 200; i++) {
+            assertThat(isReadAtOnce()).isEqualTo(i >= 120);
+        }
+
+        steps.stepNanos = 7_000_000;
+        assertThat(isReadAtOnce()).isTrue();
+        assertThat(isReadAtOnce()).as("after one slow read").isFalse();
+    }
+
+    private boolean isReadAtOnce() {
+        ByteWriter payload = new ByteWriter(64);
+        ReplicaMessages.putHead(payload, state(5), MAP, KEY);
+        Asked request = new Asked();
+        Objects.requireNonNull(handlers.byVerb.get(Verb.REPLICA_READ))
+                .onRequest(request, new ByteReader(payload.toBytes()));
+        boolean atOnce = !request.replies.isEmpty();
+        scheduler.runOffered();
+        assertThat(ReplicaMessages.readStatus(new ByteReader(request.replies.get(0))))
+                .isEqualTo(ReplyStatus.CELL);
+        return atOnce;
+    }
+
+    /** Moves on with each look at it. */
+    private static final class Steps implements Clock {
+        long stepNanos;
+        private long nanos;
+
+        @Override
+        public long wallMicros() {
+            return nanos / 1_000;
+        }
+
+        @Override
+        public long monotonicNanos() {
+            nanos += stepNanos;
+            return nanos;
+        }
     }
 
     private static void assertRefused(ByteReader reply, Refusal refusal) {

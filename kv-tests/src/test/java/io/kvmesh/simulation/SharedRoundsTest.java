@@ -10,6 +10,7 @@ import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.junit.ClusterSettings;
 import io.kvmesh.testkit.junit.KvSim;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
@@ -113,6 +114,31 @@ class SharedRoundsTest {
                     .memtableBytes(8 << 20)
                     .inFlightPerPeerMax(100, 512 << 10);
         }
+    }
+
+    @KvSim(seeds = 2)
+    void eachReplicaAsksOneOtherForItsReadsAndEachIsAskedByOne(SimCluster cluster) {
+        List<KvMap<Integer, String>> maps = cluster.members().stream()
+                .map(member -> member.store().map("read", Integer.class, String.class))
+                .toList();
+        List<Integer> asked = new ArrayList<>();
+        for (int reader = 0; reader < 3; reader++) {
+            long[] before = keysRead(cluster);
+            IntStream.range(0, 300).forEach(maps.get(reader)::get);
+            long[] after = keysRead(cluster);
+            for (int other = 0; other < 3; other++) {
+                if (other != reader && after[other] - before[other] > 50) {
+                    asked.add(other);
+                }
+            }
+        }
+        assertThat(asked).containsExactlyInAnyOrder(0, 1, 2);
+    }
+
+    private static long[] keysRead(SimCluster cluster) {
+        return cluster.members().stream()
+                .mapToLong(member -> member.store().admin().storage().reads().keyCount())
+                .toArray();
     }
 
     @KvSim(seeds = 2, settings = SmallBudget.class)
