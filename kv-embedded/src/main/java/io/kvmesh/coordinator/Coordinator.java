@@ -1,6 +1,7 @@
 package io.kvmesh.coordinator;
 
 import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.api.KvException;
 import io.kvmesh.cache.HotKeyCache;
 import io.kvmesh.cache.HotKeys;
 import io.kvmesh.coordinator.ConditionalOperation.Where;
@@ -16,9 +17,11 @@ import io.kvmesh.replica.Settler;
 import io.kvmesh.runtime.Signal;
 import io.kvmesh.storage.Clearings;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /** Starts operations on single keys, and scans. Safe for any thread. */
@@ -28,16 +31,21 @@ public final class Coordinator implements Settler {
 
     private final CoordinatorContext context;
     private final BulkCalls bulk;
+    private final LoadShedder shedder;
     private final HotKeyCache cache;
     private final boolean alone;
     private final Signal fired = new Signal();
     private volatile boolean wroteLoosely;
 
     public Coordinator(CoordinatorContext context) {
-        this(context, new BulkCalls(context));
+        this(
+                context,
+                new BulkCalls(context),
+                new LoadShedder(context.clock(), context.messenger().limits().peerMessagesMax()));
     }
 
-    private Coordinator(CoordinatorContext context, BulkCalls bulk) {
+    private Coordinator(CoordinatorContext context, BulkCalls bulk, LoadShedder shedder) {
+        this.shedder = shedder;
         this.context = context;
         this.bulk = bulk;
         this.cache = context.replica().cache();
@@ -47,11 +55,33 @@ public final class Coordinator implements Settler {
 
     /** One for atomic maps, which does not go on alone on the assumption that the other member has crashed. */
     public Coordinator certain() {
-        return new Coordinator(context.certain(), bulk);
+        return new Coordinator(context.certain(), bulk, shedder);
     }
 
     public BulkCalls bulk() {
         return bulk;
+    }
+
+    /**
+     * Begins the operation of an asynchronous call, unless the {@link LoadShedder} refuses it. The future completes on
+     * the callback lane, and fails with the very exception that {@link Operation#await} would throw.
+     */
+    public <R, T extends @Nullable Object> CompletableFuture<T> future(
+            Supplier<? extends Operation<R>> start, Function<@Nullable R, T> decoder) {
+        long beganNanos = shedder.enter();
+        Operation<R> operation;
+        try {
+            operation = start.get();
+        } catch (RuntimeException | Error e) {
+            shedder.leave(beganNanos, e instanceof KvException);
+            throw e;
+        }
+        CompletableFuture<T> future = new CompletableFuture<>();
+        operation.whenDone(future, () -> {
+            shedder.leave(beganNanos, operation.failureNow() != null);
+            future.complete(decoder.apply(operation.resultNow()));
+        });
+        return future;
     }
 
     /** The deadline of an operation that starts now, in monotonic nanoseconds. */

@@ -5,7 +5,6 @@ import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.KvBatch.Result;
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.Versioned;
-import io.kvmesh.coordinator.ReadOperation;
 import io.kvmesh.coordinator.Step;
 import io.kvmesh.coordinator.WriteOperation;
 import io.kvmesh.model.Cell;
@@ -18,7 +17,6 @@ import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
 import java.util.function.Function;
-import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /** The view of a map whose calls return at once. Immutable, safe for any thread. */
@@ -143,8 +141,7 @@ final class DistributedAsyncKvMap<K, V> implements AsyncKvMap<K, V> {
     @Override
     public CompletableFuture<@Nullable Duration> timeLeft(K key) {
         Key storageKey = state.key(key);
-        return begin(() -> state.readAsync(storageKey, levels.read(), state.deadlineFromNow())
-                .toFuture(state::timeLeft));
+        return state.future(() -> state.readAsync(storageKey, levels.read(), state.deadlineFromNow()), state::timeLeft);
     }
 
     @Override
@@ -183,52 +180,51 @@ final class DistributedAsyncKvMap<K, V> implements AsyncKvMap<K, V> {
     }
 
     private <T extends @Nullable Object> CompletableFuture<T> read(Key key, Function<@Nullable Cell, T> decoder) {
-        return begin(() -> state.getAsync(key, levels).toFuture(cell -> decoder.apply(state.used(key, cell))));
+        return state.future(() -> state.getAsync(key, levels), cell -> decoder.apply(state.used(key, cell)));
     }
 
     private CompletableFuture<Void> write(Key key, byte @Nullable [] encoded) {
-        return begin(
-                () -> state.write(key, encoded, levels, state.deadlineFromNow()).toFuture(done -> null));
+        return state.future(() -> state.write(key, encoded, levels, state.deadlineFromNow()), done -> null);
     }
 
     private CompletableFuture<@Nullable V> change(
             K key, ConsistencyLevel changes, Function<@Nullable Cell, Step<V>> step) {
         Key storageKey = state.key(key);
-        return begin(() ->
-                state.changeAsync(storageKey, levels.read(), changes, step).toFuture(result -> result));
+        return state.future(() -> state.changeAsync(storageKey, levels.read(), changes, step), result -> result);
     }
 
     private CompletableFuture<Boolean> test(K key, Function<@Nullable Cell, Step<Boolean>> step) {
         Key storageKey = state.key(key);
-        return begin(() -> state.changeAsync(storageKey, levels.read(), state.conditional(levels), step)
-                .toFuture(Boolean.TRUE::equals));
+        return state.future(
+                () -> state.changeAsync(storageKey, levels.read(), state.conditional(levels), step),
+                Boolean.TRUE::equals);
     }
 
     /** Not with stages that depend on each other: they wrap a failure into an exception of their own. */
     private CompletableFuture<@Nullable V> replaceLoosely(Key key, byte @Nullable [] encoded) {
-        return begin(() -> {
-            CompletableFuture<@Nullable V> replaced = new CompletableFuture<>();
-            long deadlineNanos = state.deadlineFromNow();
-            ReadOperation read = state.readAsync(key, levels.read(), deadlineNanos);
-            read.whenDone(replaced, () -> {
-                V old = state.decodeIfPossible(read.resultNow());
-                WriteOperation write = state.write(key, encoded, levels, deadlineNanos);
-                write.whenDone(replaced, () -> {
-                    write.resultNow();
-                    replaced.complete(old);
-                });
-            });
-            return replaced;
-        });
-    }
-
-    /** What the store refuses before anything is begun comes with the future, too. */
-    private static <T extends @Nullable Object> CompletableFuture<T> begin(Supplier<CompletableFuture<T>> call) {
+        CompletableFuture<@Nullable V> replaced = new CompletableFuture<>();
+        long deadlineNanos;
         try {
-            return call.get();
+            deadlineNanos = state.deadlineFromNow();
         } catch (KvException e) {
             return CompletableFuture.failedFuture(e);
         }
+        CompletableFuture<WriteOperation> read =
+                state.future(() -> state.readAsync(key, levels.read(), deadlineNanos), cell -> {
+                    V old = state.decodeIfPossible(cell);
+                    WriteOperation write = state.write(key, encoded, levels, deadlineNanos);
+                    write.whenDone(replaced, () -> {
+                        write.resultNow();
+                        replaced.complete(old);
+                    });
+                    return write;
+                });
+        var unused = read.whenComplete((write, failure) -> {
+            if (failure != null) {
+                replaced.completeExceptionally(failure);
+            }
+        });
+        return replaced;
     }
 
     @Override

@@ -2,6 +2,7 @@ package io.kvmesh.map;
 
 import io.kvmesh.api.CodecException;
 import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.api.KvException;
 import io.kvmesh.api.MapSpec;
 import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.api.Versioned;
@@ -32,8 +33,10 @@ import java.time.Duration;
 import java.time.temporal.ChronoUnit;
 import java.util.List;
 import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -270,6 +273,17 @@ public final class MapState<K, V> {
 
     private Coordinator coordinator() {
         return agreement.atomic() ? certain : coordinator;
+    }
+
+    /** See {@link Coordinator#future}. What the store refuses before anything is begun comes with the future, too. */
+    <R, T extends @Nullable Object> CompletableFuture<T> future(
+            Supplier<? extends Operation<R>> start, Function<@Nullable R, T> decoder) {
+        try {
+            requireOpen();
+            return coordinator.future(start, decoder);
+        } catch (KvException e) {
+            return CompletableFuture.failedFuture(e);
+        }
     }
 
     BulkCalls bulk() {

@@ -59,6 +59,8 @@ usage: bench overload [options]
             out.printf(ROW, "load", "offered/s", "done/s", "p50", "p99", "refused/s", "refusal p99", "errors");
             row(CALLERS + " callers", full);
             row("0.7 times", offer(mesh, 3, 0.7 * capacity));
+            // The first row has the queue that builds up until members shed load.
+            row("3 times, onset", offer(mesh, 3, 3 * capacity));
             row("3 times", offer(mesh, 3, 3 * capacity));
             disturb(mesh, capacity / 3);
         }
