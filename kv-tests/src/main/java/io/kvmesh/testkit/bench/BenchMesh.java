@@ -8,6 +8,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.locks.LockSupport;
 import java.util.stream.IntStream;
 
 /** The processes of one system that a benchmark drives. Confined to one thread. Closing ends them. */
@@ -16,6 +17,8 @@ final class BenchMesh implements AutoCloseable {
     private static final Duration LOAD_SILENCE_MAX = Duration.ofSeconds(60);
     private static final Duration POINT_GRACE = Duration.ofSeconds(90);
     private static final long START_DELAY_MILLIS = 100;
+    private static final Duration LOOK = Duration.ofMillis(250);
+    private static final int LOOKS_MAX = 40;
     private static final int LOADERS_PER_MEMBER = 8;
 
     private final ClusterOptions options;
@@ -147,6 +150,21 @@ final class BenchMesh implements AutoCloseable {
             total.merge(PointSample.decode(member.await("result", patience)));
         }
         return total;
+    }
+
+    /** Waits until the members use less than a fifth of a processor, but ten seconds at most. */
+    void awaitQuiet() {
+        for (int look = 0; look < LOOKS_MAX; look++) {
+            Duration before = cpuTime();
+            LockSupport.parkNanos(LOOK.toNanos());
+            if (cpuTime().minus(before).compareTo(LOOK.dividedBy(5)) < 0) {
+                return;
+            }
+        }
+    }
+
+    private Duration cpuTime() {
+        return members.stream().map(ChildJvm::cpuTime).reduce(Duration.ZERO, Duration::plus);
     }
 
     /** What members of KvMesh tell of their storage, in words. */

@@ -130,6 +130,11 @@ public final class ChildJvm implements AutoCloseable {
         return process.isAlive();
     }
 
+    /** The CPU time that the process has used; zero where the system does not tell. */
+    Duration cpuTime() {
+        return process.info().totalCpuDuration().orElse(Duration.ZERO);
+    }
+
     /** Waits for the end of the process and of its output. */
     public int awaitExit(Duration timeout) {
         try {

@@ -83,6 +83,9 @@ public final class ClusterBench {
                         "# " + system + ": members ready after " + mesh.start() + " ms from the start of their JVMs");
                 load(mesh);
                 report.count(mesh.heat());
+                if (options.heatSeconds() > 0) {
+                    mesh.awaitQuiet();
+                }
             }
             measureMixes();
             for (BenchMesh mesh : meshes.values()) {
@@ -132,6 +135,10 @@ public final class ClusterBench {
                                 mesh.work(mix, intervalNanos),
                                 options.warmUpSeconds(),
                                 options.seconds()));
+                if (turns.size() > 1) {
+                    // Its merges must not run in the time of the next system.
+                    mesh.awaitQuiet();
+                }
             }
             Collections.rotate(turns, 1);
         }

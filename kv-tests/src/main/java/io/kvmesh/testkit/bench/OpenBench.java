@@ -1,5 +1,7 @@
 package io.kvmesh.testkit.bench;
 
+import io.kvmesh.KvStore;
+import io.kvmesh.api.KvMap;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.file.Files;
@@ -50,7 +52,19 @@ public final class OpenBench {
 
     /** Opens a store once, in a JVM that ends before this returns. */
     public static Probe probe(Path javaHome) throws IOException {
+        return probe(javaHome, 0);
+    }
+
+    private static Probe probe(Path javaHome, int records) throws IOException {
         Path directory = Files.createTempDirectory("kvmesh-open-");
+        if (records > 0) {
+            try (KvStore store = KvStore.open(directory.resolve("data"))) {
+                KvMap<String, String> places = store.map("places", String.class, String.class);
+                for (int i = 0; i < records; i++) {
+                    places.set("place-" + i, "x".repeat(90) + i);
+                }
+            }
+        }
         try (ChildJvm child = ChildJvm.of("open", OpenProbe.class)
                 .javaHome(javaHome)
                 .arguments(directory.resolve("data").toString())
@@ -91,7 +105,7 @@ public final class OpenBench {
         List<Long> mainMicros = new ArrayList<>();
         List<Long> jvmMillis = new ArrayList<>();
         for (int i = 0; i < options.runs(); i++) {
-            Probe probe = probe(javaHome);
+            Probe probe = probe(javaHome, options.records());
             mainMicros.add(probe.mainMicros());
             jvmMillis.add(probe.jvmMillis());
             faults += probe.faults().size();
