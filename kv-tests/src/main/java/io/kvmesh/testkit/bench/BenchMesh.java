@@ -7,6 +7,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.locks.LockSupport;
 import java.util.stream.IntStream;
@@ -108,13 +109,18 @@ final class BenchMesh implements AutoCloseable {
         return new LoadProgress(members, options.records(), progress).awaitLoaded(LOAD_SILENCE_MAX);
     }
 
-    /** Returns the faults that it met. One caller a member leaves the compilers their share of the processors. */
+    /**
+     * Returns the faults that it met. One caller a member leaves the compilers their share of the processors. Every
+     * third second has the most callers, since calls that meet run other code.
+     */
     PointSample heat() {
         PointSample faults = new PointSample();
         List<Mix> mixes =
                 options.mixes().stream().filter(mix -> mix != Mix.CLEAR).toList();
         for (int second = 0; second < options.heatSeconds() && !mixes.isEmpty(); second++) {
-            faults.mergeFaults(point(share(members.size()), work(mixes.get(second % mixes.size()), 0), 0, 1));
+            int callers = second % 3 == 0 ? Collections.max(options.threads()) : members.size();
+            Mix mix = mixes.get(second / 3 % mixes.size());
+            faults.mergeFaults(point(share(callers), work(mix, 0), 0, 1));
         }
         return faults;
     }
