@@ -18,6 +18,10 @@ import org.jspecify.annotations.Nullable;
  * calls; of stages that compute for long two run at once. Every future completes, also if the store is closed
  * meanwhile.
  *
+ * <p>Nothing slows a caller of these methods down. Once more calls were under way than {@code inFlightPerPeerMax} and
+ * one has failed, the member admits only as many as the mesh answers without a queue. The others fail at once with an
+ * {@link OverloadedException}. That ends after a second without a refusal.
+ *
  * <p>Calls of different kinds are made together with {@link KvBatch#runAsync}. What goes through a whole map, such as
  * views and scans, has no such form.
  */
