@@ -20,7 +20,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Nothing slows a caller of these methods down. Once more calls were under way than {@code inFlightPerPeerMax} and
  * one has failed, the member admits only as many as the mesh answers without a queue. The others fail at once with an
- * {@link OverloadedException}. That ends after a second without a refusal.
+ * {@link OverloadedException}. That ends after a second without a refusal. Calls for many keys are exempt.
  *
  * <p>Calls of different kinds are made together with {@link KvBatch#runAsync}. What goes through a whole map, such as
  * views and scans, has no such form.

@@ -50,7 +50,7 @@ public final class ReplicaService {
     /** A read of a file that takes longer than this is worth another thread. */
     private static final long QUICK_READ_NANOS = TimeUnit.MICROSECONDS.toNanos(50);
 
-    /** So many quick reads make files count as quick. One read of 6 ms undoes that. */
+    /** So many quick reads make files count as quick. One read of over 6 ms undoes that. */
     private static final int QUICK_READS = 120;
 
     private final StorageEngine engine;
