@@ -212,7 +212,13 @@ final class GainRun {
         KeySpan span = KeySpan.ofPartitions(gain.first(), gain.last());
         List<Leg> legs = sources.stream().map(source -> new Leg(source, span)).toList();
         MapDescriptor of = all.get(map);
-        return new Part(of, gain, sources, new RangeFetch(seams, epoch, of, legs, bytesPerSecondMax).settling());
+        return new Part(
+                of,
+                gain,
+                sources,
+                new RangeFetch(seams, epoch, of, legs, bytesPerSecondMax)
+                        .settling()
+                        .givingWay());
     }
 
     private static List<NodeId> sourcesOf(Gain gain) {

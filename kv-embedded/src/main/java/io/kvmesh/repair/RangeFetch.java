@@ -31,6 +31,7 @@ final class RangeFetch {
     private final long bytesPerSecondMax;
     private boolean despiteLosses;
     private boolean settling;
+    private boolean givingWay;
     private long sinceMicros = PageMessages.ALWAYS;
     private int leg;
     /** From where on the leg is still to be asked for. */
@@ -62,6 +63,12 @@ final class RangeFetch {
         return this;
     }
 
+    /** Nobody waits for these keys, so the fetch slows down while others use the engine. */
+    RangeFetch givingWay() {
+        givingWay = true;
+        return this;
+    }
+
     /** Only what has this stamp or a newer one is wanted, and only as far as the sources can read it. */
     RangeFetch since(long micros) {
         sinceMicros = micros;
@@ -89,6 +96,7 @@ final class RangeFetch {
         KeySpan span =
                 from == null ? asked.span() : new KeySpan(from, asked.span().to());
         long askedNanos = seams.clock().monotonicNanos();
+        long activity = seams.engine().activity();
         Page page = Question.ask(
                 seams,
                 asked.source(),
@@ -97,6 +105,8 @@ final class RangeFetch {
                 request -> PageMessages.putRequest(
                         request, epoch, map, span, PageMessages.PAGE_BYTES_MAX, despiteLosses, sinceMicros),
                 (status, answer) -> read(status, answer, span));
+        // Before the page is stored, which is activity itself.
+        boolean isBusy = givingWay && seams.engine().activity() != activity;
         seams.replica().inherit(span, page.horizonMicros());
         if (settling && leg > 0) {
             seams.settle(map.id(), inDoubt(span, page));
@@ -111,6 +121,9 @@ final class RangeFetch {
         }
         // What it took to fetch and store the page is part of the time that it has to take.
         long dueNanos = (long) (bytesOf(page.cells()) * (NANOS_PER_SECOND / bytesPerSecondMax));
+        if (isBusy) {
+            seams.giveWay(seams.clock().monotonicNanos() - askedNanos);
+        }
         seams.jobs().pause(askedNanos + dueNanos - seams.clock().monotonicNanos());
     }
 

@@ -44,6 +44,12 @@ public record RepairSeams(
     /** How many bytes of records are read in one go: what else waits for the lane comes between. */
     static final long STEP_BYTES_MAX = 1L << 20;
 
+    /** While callers are active, a job pauses for so many times what its step took. */
+    static final int GIVE_WAY_STEPS = 2;
+
+    /** A step that a silent member has made long says nothing of the next one. */
+    private static final long GIVE_WAY_NANOS_MAX = TimeUnit.MILLISECONDS.toNanos(100);
+
     private static final int SETTLED_AT_ONCE_MAX = 32;
     private static final int SETTLE_ATTEMPTS_MAX = 3;
 
@@ -86,8 +92,18 @@ public record RepairSeams(
         return failed;
     }
 
-    /** Lets a job wait until so many bytes are paid for. */
+    /** Lets a job wait until so many bytes are paid for. They cost more if others use the engine meanwhile. */
     void pay(long bytes) {
-        jobs.pause(bytes * TimeUnit.SECONDS.toNanos(1) / BYTES_PER_SECOND_MAX);
+        long dueNanos = bytes * TimeUnit.SECONDS.toNanos(1) / BYTES_PER_SECOND_MAX;
+        long activity = engine.activity();
+        jobs.pause(dueNanos);
+        if (engine.activity() != activity) {
+            giveWay(dueNanos);
+        }
+    }
+
+    /** Leaves processor, disk and network to callers, after a step of a job that took so long. */
+    void giveWay(long stepNanos) {
+        jobs.pause(Math.min(GIVE_WAY_NANOS_MAX, GIVE_WAY_STEPS * stepNanos));
     }
 }

@@ -369,6 +369,11 @@ public final class StorageEngine implements AutoCloseable {
         rewrites.stopDropping();
     }
 
+    /** A number that changes when keys are read or written. Work in the background gives way by it. */
+    public long activity() {
+        return opening.callerActivity();
+    }
+
     /** Whether no merge of tables runs, and none is due. */
     public boolean isCompacted() {
         ensureOpen();

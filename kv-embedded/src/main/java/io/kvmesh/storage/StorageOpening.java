@@ -311,7 +311,7 @@ final class StorageOpening {
         }
     }
 
-    private long callerActivity() {
+    long callerActivity() {
         return readCounts.reads() + budget.totalBytes();
     }
 }
