@@ -127,8 +127,12 @@ sealed interface ManifestItem {
             List<KeySpan> spans = new ArrayList<>();
             for (int left = reader.readInt(); left > 0; left--) {
                 Key from = TableCovers.key(reader);
-                byte[] to = reader.readSizedBytes();
-                spans.add(new KeySpan(from, to.length == 0 ? null : TableCovers.key(to)));
+                byte[] end = reader.readSizedBytes();
+                Key to = end.length == 0 ? null : TableCovers.key(end);
+                if (to != null && from.compareTo(to) >= 0) {
+                    throw new MalformedBytesException("a span of lost keys from " + from + " ends at " + to);
+                }
+                spans.add(new KeySpan(from, to));
             }
             return new KeysLost(new LostTable(map, tableId, spans, timestampMicrosMax, reason));
         }
@@ -209,10 +213,18 @@ sealed interface ManifestItem {
             Duration window = Duration.ofMillis(reader.readLong());
             for (Strategy strategy : Strategy.values()) {
                 if (code(strategy) == code) {
-                    return new CompactionChosen(map, new Compaction(strategy, window));
+                    return new CompactionChosen(map, compaction(strategy, window));
                 }
             }
             throw new MalformedBytesException("unknown strategy " + code + " of compaction");
+        }
+
+        private static Compaction compaction(Strategy strategy, Duration window) {
+            try {
+                return new Compaction(strategy, window);
+            } catch (IllegalArgumentException e) {
+                throw new MalformedBytesException(String.valueOf(e.getMessage()));
+            }
         }
 
         private static int code(Strategy strategy) {

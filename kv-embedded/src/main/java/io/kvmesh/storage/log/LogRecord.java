@@ -127,12 +127,18 @@ final class LogRecord {
             throw new MalformedBytesException("a record has unknown flags " + (flags & 0xFF));
         }
         keyBytes = readSize();
+        if (keyBytes < Key.PARTITION_BYTES) {
+            throw new MalformedBytesException("a key of " + keyBytes + " bytes has no partition");
+        }
         keyAt = at;
         at += keyBytes;
     }
 
     private void readRest() {
         expiryStep = (flags & FLAG_EXPIRY) != 0 ? signed(readNumber()) : 0;
+        if ((flags & FLAG_EXPIRY) != 0 && stampMicros + expiryStep < 0) {
+            throw new MalformedBytesException("a record has the negative expiry " + (stampMicros + expiryStep));
+        }
         origin = node;
         if ((flags & FLAG_ORIGIN) != 0) {
             need(ORIGIN_BYTES);

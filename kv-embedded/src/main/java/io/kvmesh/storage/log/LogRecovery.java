@@ -187,7 +187,13 @@ public final class LogRecovery {
             requireUnpromised(file, segmentId, header.firstSegmentId(), bytes, LogFormat.SEGMENT_HEADER_BYTES);
             return;
         }
-        replayFrames(file, header, bytes, bytesBefore);
+        try {
+            replayFrames(file, header, bytes, bytesBefore);
+        } catch (MalformedBytesException e) {
+            throw new CorruptDataException(
+                    "log segment " + file + " has a frame with a right checksum that cannot be read: " + e.getMessage(),
+                    e);
+        }
     }
 
     private void replayFrames(Path file, SegmentHeader header, byte[] bytes, long bytesBefore) throws IOException {
