@@ -46,6 +46,10 @@
     <slf4j.version>2.0.20</slf4j.version>
     <lz4.version>1.13.0</lz4.version>
     <zstd.version>1.5.7-9</zstd.version>
+    <httpcore.version>5.4.4</httpcore.version>
+    <jackson.version>2.22.4</jackson.version>
+    <hdrhistogram.version>2.2.2</hdrhistogram.version>
+    <micrometer.version>1.17.3</micrometer.version>
     <jspecify.version>1.0.1</jspecify.version>
     <logback.version>1.6.6</logback.version>
     <junit.version>5.14.4</junit.version>
@@ -111,6 +115,26 @@
         <groupId>com.github.luben</groupId>
         <artifactId>zstd-jni</artifactId>
         <version>${zstd.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.apache.httpcomponents.core5</groupId>
+        <artifactId>httpcore5</artifactId>
+        <version>${httpcore.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>com.fasterxml.jackson.core</groupId>
+        <artifactId>jackson-core</artifactId>
+        <version>${jackson.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.hdrhistogram</groupId>
+        <artifactId>HdrHistogram</artifactId>
+        <version>${hdrhistogram.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.micrometer</groupId>
+        <artifactId>micrometer-core</artifactId>
+        <version>${micrometer.version}</version>
       </dependency>
       <dependency>
         <groupId>org.jspecify</groupId>

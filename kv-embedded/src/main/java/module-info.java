@@ -1,14 +1,18 @@
 /** A durable, replicated map inside an application. Open the packages of your key and value types to this module. */
 module io.kvmesh {
     requires com.esotericsoftware.kryo.kryo5;
+    requires com.fasterxml.jackson.core;
     requires com.github.benmanes.caffeine;
+    requires java.management;
     requires java.sql;
     requires jdk.management;
+    requires org.apache.httpcomponents.core5.httpcore5;
     requires org.jgroups;
     requires org.lz4.java;
     requires org.slf4j;
     requires org.xerial.sqlitejdbc;
     requires static com.github.luben.zstd_jni;
+    requires static micrometer.core;
     requires transitive org.jspecify;
 
     exports io.kvmesh;
@@ -17,6 +21,7 @@ module io.kvmesh {
     // No API. The test kit uses these from the class path, which a qualified export cannot name.
     exports io.kvmesh.codec;
     exports io.kvmesh.gossip;
+    exports io.kvmesh.http;
     exports io.kvmesh.membership;
     exports io.kvmesh.metadata;
     exports io.kvmesh.model;

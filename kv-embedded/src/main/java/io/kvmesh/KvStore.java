@@ -12,14 +12,19 @@ import io.kvmesh.api.KvSettings;
 import io.kvmesh.api.MapSpec;
 import io.kvmesh.api.SplitKey;
 import io.kvmesh.api.TypeRef;
+import io.kvmesh.http.HttpApi;
 import io.kvmesh.node.Environment;
 import io.kvmesh.node.Node;
 import io.kvmesh.node.NodeCopies;
 import io.kvmesh.node.ProductionEnvironment;
+import java.net.URI;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A durable store of maps inside this process, alone or as a member of a mesh. Safe for any thread.
@@ -38,8 +43,12 @@ import java.util.Objects;
 public final class KvStore implements AutoCloseable {
     private final Node node;
 
-    private KvStore(Node node) {
+    /** Null in a store that serves no HTTP. */
+    private final @Nullable HttpApi http;
+
+    private KvStore(Node node, @Nullable HttpApi http) {
         this.node = node;
+        this.http = http;
     }
 
     /**
@@ -60,12 +69,27 @@ public final class KvStore implements AutoCloseable {
 
     /** Opens a store with a configuration that was built before. */
     public static KvStore open(KvConfig config) {
-        return new KvStore(Node.open(config, ProductionEnvironment.create(config)));
+        return open(config, () -> ProductionEnvironment.create(config));
     }
 
     /** Opens a store in another environment. For test kits: the simulator runs whole clusters through this. */
     public static KvStore open(KvConfig config, Environment environment) {
-        return new KvStore(Node.open(config, environment));
+        return open(config, () -> environment);
+    }
+
+    private static KvStore open(KvConfig config, Supplier<Environment> environment) {
+        if (config.http().isEmpty()) {
+            return new KvStore(Node.open(config, environment.get()), null);
+        }
+        HttpApi http = HttpApi.listen(config);
+        try {
+            Node node = Node.open(config, environment.get());
+            http.serve(node);
+            return new KvStore(node, http);
+        } catch (RuntimeException | Error e) {
+            http.close();
+            throw e;
+        }
     }
 
     /** All backups of a repository, of all members, in the order of time. No store needs to be open. */
@@ -189,6 +213,11 @@ public final class KvStore implements AutoCloseable {
         return node.admin();
     }
 
+    /** Where the HTTP API and the console are served, as in {@code http://127.0.0.1:8080}; empty if they are not. */
+    public Optional<URI> httpAddress() {
+        return http == null ? Optional.empty() : Optional.of(http.address());
+    }
+
     /** The condition of this store. */
     public Health health() {
         return node.admin().health();
@@ -206,11 +235,20 @@ public final class KvStore implements AutoCloseable {
      * futures complete, and do so before this returns unless what is attached to them takes longer than five seconds.
      * What is attached may itself close the store.
      *
+     * <p>HTTP requests that are being served get two seconds to end before. Later ones are answered with 503.
+     *
      * @throws io.kvmesh.api.StoreException if the disk fails meanwhile; the store is closed all the same
      */
     @Override
     public void close() {
-        node.close();
+        if (http == null) {
+            node.close();
+            return;
+        }
+        try (http) {
+            http.drain();
+            node.close();
+        }
     }
 
     /** Collects settings, then opens the store. Not safe for several threads. */

@@ -115,6 +115,32 @@ public interface Admin {
         return List.of();
     }
 
+    /**
+     * The metrics of this member and of the mesh as it sees it, at most half a second old. Empty unless
+     * {@link KvSettings#metrics} or {@link KvSettings#http(int)} is set.
+     */
+    default List<Metric> metrics() {
+        return List.of();
+    }
+
+    /**
+     * The limits that are exceeded, which is looked at every two seconds. They are among the problems of
+     * {@link #health()}, and have no part in {@link #isSafe()}. Empty if {@link #metrics()} is.
+     */
+    default List<Alert> alerts() {
+        return List.of();
+    }
+
+    /**
+     * Asks every replica of a key what it has, and says what a read would answer. Waits for the operation timeout at
+     * most. A replica that does not answer is named in the result.
+     *
+     * @throws IllegalArgumentException if the map was not opened on this member
+     */
+    default KeyInfo explain(String map, Object key) {
+        throw new UnsupportedOperationException("this store does not explain keys");
+    }
+
     /** What this member waits for from others. */
     TrafficInfo traffic();
 

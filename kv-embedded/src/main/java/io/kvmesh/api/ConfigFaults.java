@@ -4,7 +4,9 @@ import java.net.InetAddress;
 import java.net.UnknownHostException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
@@ -16,6 +18,7 @@ final class ConfigFaults {
     /** An address of zeros in any spelling, which stands for all interfaces. */
     private static final Pattern ALL_INTERFACES = Pattern.compile("[0:.\\[\\]]+");
 
+    private static final int SECRET_CHARS_MIN = 16;
     private static final int PORT_MAX = 65_535;
     private static final int HOST_LENGTH_MAX = 255;
 
@@ -26,6 +29,7 @@ final class ConfigFaults {
     static List<String> of(KvSettings<?> settings) {
         ConfigFaults collector = new ConfigFaults();
         collector.checkPlace(settings);
+        collector.checkAccess(settings);
         collector.checkReplication(settings);
         collector.checkTimes(settings);
         collector.checkSizes(settings);
@@ -59,6 +63,36 @@ final class ConfigFaults {
                 "bind port " + settings.bindPort + " must be between 0 and " + PORT_MAX);
         checkReach(host, settings.tls != null);
         checkAdvertised(settings.advertisedHost, settings.advertisedPort);
+    }
+
+    /** No fault shows a secret, since it goes to a log. */
+    private void checkAccess(KvSettings<?> settings) {
+        require(
+                settings.sharedSecret.isEmpty() || settings.bindHost != null,
+                "sharedSecret is given but no bind address; call bind(host, port)");
+        for (String secret : settings.sharedSecret) {
+            require(
+                    secret.length() >= SECRET_CHARS_MIN,
+                    "a sharedSecret of " + secret.length() + " characters must have at least " + SECRET_CHARS_MIN);
+        }
+        String host = settings.httpHost;
+        if (host == null) {
+            require(
+                    settings.httpTls == null && settings.httpTokens.isEmpty(),
+                    "httpTls or httpToken is given but no HTTP port; call http(port)");
+            return;
+        }
+        require(isHost(host), "http host '" + host + "' must be a host name or an address");
+        between("http port", settings.httpPort, 0, PORT_MAX);
+        Set<String> secrets = new HashSet<>();
+        for (HttpConfig.Token token : settings.httpTokens) {
+            checkName("httpToken", token.name());
+            require(
+                    token.secret().length() >= SECRET_CHARS_MIN
+                            && token.secret().chars().allMatch(c -> c > ' ' && c <= '~'),
+                    "the secret of " + token + " must be at least " + SECRET_CHARS_MIN + " visible ASCII characters");
+            require(secrets.add(token.secret()), "the secret of " + token + " is that of another token, too");
+        }
     }
 
     private void checkAdvertised(@Nullable String host, int port) {

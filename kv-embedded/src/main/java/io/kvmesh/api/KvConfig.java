@@ -45,6 +45,10 @@ public final class KvConfig {
     private final Optional<String> advertisedHost;
     private final int advertisedPort;
     private final Optional<SSLContext> tls;
+    private final List<String> sharedSecret;
+    private final Optional<HttpConfig> http;
+    private final boolean metrics;
+    private final AlertLimits alertLimits;
     private final List<String> seeds;
     private final int expectMembers;
     private final int replicationFactor;
@@ -94,6 +98,16 @@ public final class KvConfig {
         advertisedHost = Optional.ofNullable(settings.advertisedHost);
         advertisedPort = settings.advertisedPort;
         tls = Optional.ofNullable(settings.tls);
+        sharedSecret = settings.sharedSecret;
+        http = Optional.ofNullable(settings.httpHost)
+                .map(host -> new HttpConfig(
+                        host,
+                        settings.httpPort,
+                        Optional.ofNullable(settings.httpTls),
+                        settings.httpTokens,
+                        settings.httpLimits));
+        metrics = settings.metrics || http.isPresent();
+        alertLimits = settings.alertLimits;
         seeds = List.copyOf(settings.seeds);
         expectMembers = settings.expectMembers;
         replicationFactor = settings.replicationFactor;
@@ -189,6 +203,25 @@ public final class KvConfig {
     /** What encrypts and authenticates connections; empty for plain ones. */
     public Optional<SSLContext> tls() {
         return tls;
+    }
+
+    /** The secret that this member proves, and behind it those that it also accepts; empty for none. */
+    public List<String> sharedSecret() {
+        return sharedSecret;
+    }
+
+    /** Empty for a store that serves no HTTP. */
+    public Optional<HttpConfig> http() {
+        return http;
+    }
+
+    /** Whether metrics are recorded, as set or for the sake of {@link #http()}. */
+    public boolean metrics() {
+        return metrics;
+    }
+
+    public AlertLimits alertLimits() {
+        return alertLimits;
     }
 
     public List<String> seeds() {

@@ -11,6 +11,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.stream.Stream;
 import javax.net.ssl.SSLContext;
 import org.jspecify.annotations.Nullable;
 
@@ -38,6 +39,21 @@ public abstract class KvSettings<B extends KvSettings<B>> {
 
     @Nullable
     SSLContext tls;
+
+    List<String> sharedSecret = List.of();
+
+    @Nullable
+    String httpHost;
+
+    int httpPort;
+
+    @Nullable
+    SSLContext httpTls;
+
+    final List<HttpConfig.Token> httpTokens = new ArrayList<>();
+    HttpLimits httpLimits = HttpLimits.DEFAULT;
+    boolean metrics;
+    AlertLimits alertLimits = AlertLimits.DEFAULT;
 
     final List<String> seeds = new ArrayList<>();
     int expectMembers;
@@ -137,6 +153,88 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      */
     public B tls(SSLContext value) {
         tls = Objects.requireNonNull(value, "tls");
+        return self();
+    }
+
+    /**
+     * Lets only members connect that know a secret. Each connection begins with a proof of it, which is bound to the
+     * certificates of {@link #tls}; the secret itself is never sent. It keeps out others for whom the same authority
+     * signs, and other users of a machine. It encrypts nothing. All members of a mesh have one or none has.
+     *
+     * <p>A change takes three rounds of restarts: {@code (old, new)}, {@code (new, old)}, {@code (new)}.
+     *
+     * @param secret what this member proves; at least 16 characters, drawn by chance
+     * @param alsoAccepted what others may prove instead
+     */
+    public B sharedSecret(String secret, String... alsoAccepted) {
+        sharedSecret = Stream.concat(
+                        Stream.of(Objects.requireNonNull(secret, "secret")), List.of(alsoAccepted).stream())
+                .toList();
+        return self();
+    }
+
+    /**
+     * Serves the HTTP API, the console and the metrics on {@code 127.0.0.1}. Without {@link #httpToken} every process
+     * of this machine may do everything there. The port is open before the data is, so that probes find a member alive
+     * that takes long to start.
+     *
+     * @param port 0 lets the operating system choose one, which {@code KvStore.httpAddress()} tells
+     */
+    public B http(int port) {
+        return http("127.0.0.1", port);
+    }
+
+    /**
+     * As {@link #http(int)}, on another interface. Clients beyond loopback get {@code /health/live} and
+     * {@code /health/ready}, and anything else only with {@link #httpTls} and a token.
+     *
+     * @param host name or address of an interface of this machine; {@code 0.0.0.0} or {@code ::} for all
+     */
+    public B http(String host, int port) {
+        httpHost = Objects.requireNonNull(host, "host");
+        httpPort = port;
+        return self();
+    }
+
+    /** Makes the HTTP port speak TLS only. The context has this member's key; clients show no certificate. */
+    public B httpTls(SSLContext value) {
+        httpTls = Objects.requireNonNull(value, "httpTls");
+        return self();
+    }
+
+    /**
+     * Adds a token. Once there is one, all clients need one, also on loopback: as {@code Authorization: Bearer}, or as
+     * the password that a browser asks for.
+     *
+     * @param name who holds it, for the log: 1 to 64 characters out of A-Z a-z 0-9 _ . -
+     * @param secret at least 16 visible ASCII characters, drawn by chance
+     */
+    public B httpToken(String name, HttpRole role, String secret) {
+        httpTokens.add(new HttpConfig.Token(
+                Objects.requireNonNull(name, "name"),
+                Objects.requireNonNull(role, "role"),
+                Objects.requireNonNull(secret, "secret")));
+        return self();
+    }
+
+    /** What HTTP clients may take of this process. Default {@link HttpLimits#DEFAULT}. */
+    public B httpLimits(HttpLimits value) {
+        httpLimits = Objects.requireNonNull(value, "httpLimits");
+        return self();
+    }
+
+    /**
+     * Whether metrics are recorded and alerts raised without {@link #http(int)}, which does both. They are in
+     * {@link Admin#metrics()}, in JMX, and in Micrometer's global registry if that is on the class path.
+     */
+    public B metrics(boolean value) {
+        metrics = value;
+        return self();
+    }
+
+    /** When alerts are raised. Default {@link AlertLimits#DEFAULT}. */
+    public B alertLimits(AlertLimits value) {
+        alertLimits = Objects.requireNonNull(value, "alertLimits");
         return self();
     }
 

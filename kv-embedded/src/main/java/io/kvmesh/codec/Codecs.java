@@ -25,6 +25,7 @@ import org.jspecify.annotations.Nullable;
 public final class Codecs {
     private final ObjectTypes types;
     private final EnginePool engines;
+    private final PlainValues plain;
 
     /** @throws CodecException if a registered type cannot be encoded, or two of them collide; the message says why */
     public Codecs(List<Class<?>> registeredTypes) {
@@ -39,6 +40,11 @@ public final class Codecs {
     public Codecs(List<Class<?>> registeredTypes, Map<Class<?>, List<String>> formerNames) {
         types = new ObjectTypes(registeredTypes, formerNames);
         engines = new EnginePool(types);
+        plain = new PlainValues(types);
+    }
+
+    public PlainValues plain() {
+        return plain;
     }
 
     /**

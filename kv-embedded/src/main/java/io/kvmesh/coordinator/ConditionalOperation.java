@@ -404,6 +404,7 @@ final class ConditionalOperation<R> extends Operation<R> implements WriteRound.O
 
     private void tookEffect(Doubt doubt) {
         if (doubt.change() == null) {
+            written = doubt.proposal().cell().version();
             succeed(null);
         } else {
             doubt.change().succeed();

@@ -1,6 +1,7 @@
 package io.kvmesh.coordinator;
 
 import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.api.KeyInfo;
 import io.kvmesh.api.KvException;
 import io.kvmesh.cache.HotKeyCache;
 import io.kvmesh.cache.HotKeys;
@@ -16,7 +17,9 @@ import io.kvmesh.replica.ManyKeys;
 import io.kvmesh.replica.Settler;
 import io.kvmesh.runtime.Signal;
 import io.kvmesh.storage.Clearings;
+import java.time.Instant;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -114,6 +117,16 @@ public final class Coordinator implements Settler {
     /** Whether any write has asked less than a majority, so that only this member may have it. */
     public boolean hasWrittenLoosely() {
         return wroteLoosely;
+    }
+
+    /** How often a read has sent a newer cell to a replica. */
+    public long readRepairs() {
+        return context.readRepairs().sum();
+    }
+
+    /** See {@link io.kvmesh.api.Admin#explain}. */
+    public KeyInfo explain(MapDescriptor map, Key key, Optional<Instant> lastRepair) {
+        return new KeyInspection(context, map, key).run(lastRepair);
     }
 
     public HotKeys hotKeys() {

@@ -25,6 +25,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.atomic.LongAdder;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -56,6 +57,7 @@ public record CoordinatorContext(
         StampsAbove stampsAbove,
         KeyQueues keyQueues,
         SharedWrites sharedWrites,
+        LongAdder readRepairs,
         long operationTimeoutNanos,
         @Nullable HintedHandoff handoff,
         boolean syncsWrites) {
@@ -95,6 +97,7 @@ public record CoordinatorContext(
                 new StampsAbove(engine.generation(), operationTimeoutNanos),
                 new KeyQueues(),
                 new SharedWrites(scheduler, operationTimeoutNanos),
+                new LongAdder(),
                 operationTimeoutNanos,
                 null,
                 false);
@@ -188,6 +191,7 @@ public record CoordinatorContext(
                 stampsAbove,
                 keyQueues,
                 sharedWrites,
+                readRepairs,
                 operationTimeoutNanos,
                 newHandoff,
                 newSyncsWrites);

@@ -79,6 +79,7 @@ final class LoneChange<R> extends Operation<R> implements WriteCallback {
             Step<R> step = function.apply(seen.cell());
             allowForSlowFunction(beganNanos);
             if (!step.writes()) {
+                written = null;
                 succeed(step.result());
                 return;
             }
@@ -103,6 +104,7 @@ final class LoneChange<R> extends Operation<R> implements WriteCallback {
     private Cell newCell(Step<R> step, @Nullable Version known) {
         long stampMicros = context.stampAbove(known, context.stamps().next());
         Version version = new Version(stampMicros, context.self());
+        written = version;
         return step.cell(version, context.stamps().nowMicros());
     }
 

@@ -2,6 +2,8 @@ package io.kvmesh.coordinator;
 
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.StoreClosedException;
+import io.kvmesh.metrics.CallMeter;
+import io.kvmesh.model.Version;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Signal;
 import java.util.ArrayList;
@@ -34,6 +36,11 @@ public abstract class Operation<R> extends Signal {
     @Nullable
     Operation<?> after;
 
+    /** See {@link #written()}. Set before it ends. */
+    volatile @Nullable Version written;
+
+    private @Nullable CallMeter meter;
+    private long meterBegan;
     private int slowRuns;
     private boolean done;
     private boolean open;
@@ -69,6 +76,32 @@ public abstract class Operation<R> extends Signal {
     /** Waits until the result is there or the time is over, and returns whether it is there. */
     boolean awaitResult() throws InterruptedException {
         return context.blocking().await(this, deadlineNanos);
+    }
+
+    /**
+     * The version under which an operation that has succeeded stored its own cell. Null if it wrote nothing, or a later
+     * caller's value took its place in a shared round.
+     */
+    public final @Nullable Version written() {
+        return written;
+    }
+
+    /** Tells a meter of the end of this operation, now or when that comes. */
+    public final void measure(CallMeter by, long began) {
+        if (!by.measures()) {
+            return;
+        }
+        if (!isDone()) {
+            synchronized (this) {
+                if (!done) {
+                    meter = by;
+                    meterBegan = began;
+                    return;
+                }
+            }
+        }
+        // It does not change once the operation is done.
+        by.end(began, failure);
     }
 
     /** Until when to wait, in monotonic nanoseconds. */
@@ -205,6 +238,10 @@ public abstract class Operation<R> extends Signal {
             toRun.run();
         }
         ended();
+        // Last: it may need memory, and nothing depends on it.
+        if (meter != null) {
+            meter.end(meterBegan, reason);
+        }
     }
 
     /** The operation is about to end, and nobody knows it yet. May be called more than once. */

@@ -336,6 +336,7 @@ final class ReadRound implements FailureLog.Asker {
         if (cell == null) {
             return;
         }
+        context.readRepairs().increment();
         if (stale.equals(context.self())) {
             context.replica().vote(epoch, new Mutation(map.id(), key, cell), Vote.LATE, new LocalRepair());
             return;

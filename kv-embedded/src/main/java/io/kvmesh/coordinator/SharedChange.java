@@ -21,6 +21,7 @@ final class SharedChange {
     private final boolean buries;
     private @Nullable Cell next;
     private boolean writes;
+    private @Nullable ConditionalOperation<?> lastWriter;
     /** Whether somebody takes part who began after the replicas were asked. */
     private boolean hasLatecomers;
     /** Whether no caller depends on what the key has, or had since the replicas were asked. */
@@ -67,11 +68,15 @@ final class SharedChange {
         if (step.writes()) {
             next = step.cell(promises.ballot(), context().stamps().nowMicros());
             writes = true;
+            lastWriter = caller;
         }
         hasLatecomers |= isLate(caller);
         blind &= caller.isBlind() && !hasLatecomers;
         callers.add(caller);
-        results.add(() -> caller.succeed(step.result()));
+        results.add(() -> {
+            caller.written = caller.equals(lastWriter) ? promises.ballot() : null;
+            caller.succeed(step.result());
+        });
     }
 
     /** Whether it makes no difference to the callers if a plain write comes just before this change. */

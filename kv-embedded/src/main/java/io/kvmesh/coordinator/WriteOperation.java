@@ -118,7 +118,10 @@ public final class WriteOperation extends Operation<Void> implements WriteRound.
 
     /** Begins a write that stands for others, which end as it does. */
     void sendFor(List<WriteOperation> callers, Version above) {
-        listen(() -> callers.forEach(caller -> caller.endAs(this)));
+        listen(() -> {
+            callers.get(callers.size() - 1).written = written;
+            callers.forEach(caller -> caller.endWith(failureNow()));
+        });
         try {
             send(plan(), above);
         } catch (KvException e) {
@@ -149,6 +152,7 @@ public final class WriteOperation extends Operation<Void> implements WriteRound.
 
     @Override
     public void onReached(WriteRound reached) {
+        written = reached.cell().version();
         succeed(null);
     }
 
@@ -228,7 +232,11 @@ public final class WriteOperation extends Operation<Void> implements WriteRound.
     }
 
     private void endAs(Operation<Void> again) {
-        KvException failure = again.failureNow();
+        written = again.written;
+        endWith(again.failureNow());
+    }
+
+    private void endWith(@Nullable KvException failure) {
         if (failure == null) {
             succeed(null);
         } else if (failure.outcome() != KvException.Outcome.UNKNOWN && place != null && mayBeApplied()) {

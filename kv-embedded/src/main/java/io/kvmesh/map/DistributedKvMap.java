@@ -7,6 +7,7 @@ import io.kvmesh.api.KvBatch;
 import io.kvmesh.api.KvMap;
 import io.kvmesh.api.KvScan;
 import io.kvmesh.api.Versioned;
+import io.kvmesh.codec.PlainValues;
 import io.kvmesh.coordinator.BulkCalls;
 import io.kvmesh.coordinator.Coordinator;
 import io.kvmesh.coordinator.MapScan;
@@ -59,6 +60,11 @@ public final class DistributedKvMap<K, V> extends AbstractMap<K, V> implements K
     @Override
     public KvMap<K, V> with(ConsistencyLevel read, ConsistencyLevel write) {
         return new DistributedKvMap<>(state, levels.with(read, write));
+    }
+
+    /** This view for tools, which do not know the map's classes. */
+    public PlainMap<K, V> plain(PlainValues values) {
+        return new PlainMap<>(state, levels, values);
     }
 
     @Override

@@ -288,6 +288,25 @@ public final class MapAgreements {
         });
     }
 
+    /**
+     * What is agreed on about a map; null if there is no such map. If no majority answers, what this member knows.
+     *
+     * @param known what this member stores under that name, if nothing was ever agreed on
+     */
+    public @Nullable Agreement find(String name, @Nullable MapDescriptor known) {
+        byte[] bytes;
+        try {
+            bytes = agreements.get().get(name);
+        } catch (KvException e) {
+            bytes = stored(name);
+            if (bytes == null && known == null) {
+                throw e;
+            }
+        }
+        Agreement present = present(bytes, known);
+        return present == null || present.dropped() ? null : present;
+    }
+
     /** All of them, by name. */
     public Map<String, Agreement> all() {
         Map<String, Agreement> all = new TreeMap<>();

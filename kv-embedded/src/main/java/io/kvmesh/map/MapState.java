@@ -20,6 +20,7 @@ import io.kvmesh.coordinator.ReadOperation;
 import io.kvmesh.coordinator.Step;
 import io.kvmesh.coordinator.WriteOperation;
 import io.kvmesh.map.MapAgreements.Agreement;
+import io.kvmesh.metrics.CallMeter;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.HybridClock;
 import io.kvmesh.model.Key;
@@ -55,6 +56,7 @@ public final class MapState<K, V> {
     private final Partitioner partitioner;
     private final Coordinator coordinator;
     private final Coordinator certain;
+    private final CallMeter.Kinds meters;
     private final HybridClock clock;
     private final boolean sharesValues;
     private final int keyBytesMax;
@@ -77,6 +79,7 @@ public final class MapState<K, V> {
             ValueCodec<V> valueCodec,
             Partitioner partitioner,
             Coordinator coordinator,
+            CallMeter.Kinds meters,
             HybridClock clock,
             int keyBytesMax,
             int valueBytesMax,
@@ -89,6 +92,7 @@ public final class MapState<K, V> {
         this.partitioner = partitioner;
         this.coordinator = coordinator;
         this.certain = coordinator.certain();
+        this.meters = meters;
         this.clock = clock;
         this.keyBytesMax = keyBytesMax;
         this.valueBytesMax = valueBytesMax;
@@ -175,6 +179,10 @@ public final class MapState<K, V> {
     @Nullable
     V stored(K key) {
         return decode(coordinator.stored(descriptor, key(key)));
+    }
+
+    public MapDescriptor descriptor() {
+        return descriptor;
     }
 
     public MapId id() {
@@ -304,8 +312,9 @@ public final class MapState<K, V> {
     /** The value of a key. One that nobody can change is decoded once for all callers. */
     @Nullable
     V get(Key key, Levels levels) {
+        long began = meters.reads().begin();
         HotKeyCache.Entry entry = cached(key, levels);
-        Cell cell = use(key, levels, entry);
+        Cell cell = use(key, levels, entry, began);
         if (entry == null || !sharesValues) {
             return found(cell);
         }
@@ -320,23 +329,52 @@ public final class MapState<K, V> {
     /** The living cell of a key, for a caller that uses it. */
     @Nullable
     Cell use(Key key, Levels levels) {
-        return use(key, levels, cached(key, levels));
+        long began = meters.reads().begin();
+        return use(key, levels, cached(key, levels), began);
     }
 
-    private @Nullable Cell use(Key key, Levels levels, HotKeyCache.@Nullable Entry entry) {
-        if (entry == null) {
-            return used(key, coordinator().readMissed(descriptor, key, levels.read(), levels.stalenessNanos()));
+    private @Nullable Cell use(Key key, Levels levels, HotKeyCache.@Nullable Entry entry, long began) {
+        if (entry != null) {
+            coordinator.endCall();
+            meters.reads().endCached(began);
+            return used(key, entry.cell);
         }
-        coordinator.endCall();
-        return used(key, entry.cell);
+        Cell cell;
+        try {
+            cell = coordinator().readMissed(descriptor, key, levels.read(), levels.stalenessNanos());
+        } catch (KvException e) {
+            meters.reads().end(began, e);
+            throw e;
+        }
+        meters.reads().end(began, null);
+        return used(key, cell);
     }
 
     /** Starts a read that the cache may answer. */
     ReadOperation getAsync(Key key, Levels levels) {
+        long began = meters.reads().begin();
         HotKeyCache.Entry entry = cached(key, levels);
-        return entry == null
-                ? coordinator().startMissed(descriptor, key, levels.read(), levels.stalenessNanos(), false)
-                : coordinator.answered(descriptor, key, entry);
+        if (entry == null) {
+            return measured(
+                    meters.reads(),
+                    began,
+                    () -> coordinator().startMissed(descriptor, key, levels.read(), levels.stalenessNanos(), false));
+        }
+        meters.reads().endCached(began);
+        return coordinator.answered(descriptor, key, entry);
+    }
+
+    /** Starts an operation. One that is refused at once is a call that has failed, too. */
+    private static <O extends Operation<?>> O measured(CallMeter meter, long began, Supplier<O> start) {
+        O operation;
+        try {
+            operation = start.get();
+        } catch (KvException e) {
+            meter.end(began, e);
+            throw e;
+        }
+        operation.measure(meter, began);
+        return operation;
     }
 
     private HotKeyCache.@Nullable Entry cached(Key key, Levels levels) {
@@ -350,13 +388,19 @@ public final class MapState<K, V> {
     ReadOperation read(Key key, ConsistencyLevel level, long deadlineNanos) {
         requireOpen();
         requireForReads(level);
-        return coordinator().readBlocking(descriptor, key, level, deadlineNanos);
+        return measured(
+                meters.reads(),
+                meters.reads().begin(),
+                () -> coordinator().readBlocking(descriptor, key, level, deadlineNanos));
     }
 
     ReadOperation readAsync(Key key, ConsistencyLevel level, long deadlineNanos) {
         requireOpen();
         requireForReads(level);
-        return coordinator().readAsync(descriptor, key, level, deadlineNanos);
+        return measured(
+                meters.reads(),
+                meters.reads().begin(),
+                () -> coordinator().readAsync(descriptor, key, level, deadlineNanos));
     }
 
     /**
@@ -367,6 +411,12 @@ public final class MapState<K, V> {
      */
     <R> @Nullable R change(
             Key key, ConsistencyLevel level, ConsistencyLevel changes, Function<@Nullable Cell, Step<R>> function) {
+        return changed(key, level, changes, function).resultNow();
+    }
+
+    /** As {@link #change}; returns the operation when it has succeeded. */
+    <R> Operation<R> changed(
+            Key key, ConsistencyLevel level, ConsistencyLevel changes, Function<@Nullable Cell, Step<R>> function) {
         long deadlineNanos = deadlineFromNow();
         requireForReads(level);
         requireNotChanging(key);
@@ -374,9 +424,12 @@ public final class MapState<K, V> {
         Changing outer = changing.get();
         changing.set(new Changing(key, outer));
         try {
-            return coordinator()
-                    .change(descriptor, key, changes, function, deadlineNanos)
-                    .await();
+            Operation<R> operation = measured(
+                    meters.changes(),
+                    meters.changes().begin(),
+                    () -> coordinator().change(descriptor, key, changes, function, deadlineNanos));
+            operation.await();
+            return operation;
         } finally {
             changing.set(outer);
         }
@@ -389,7 +442,10 @@ public final class MapState<K, V> {
         requireForReads(level);
         requireNotChanging(key);
         coordinator.hotKeys().count(id(), key, 1);
-        return coordinator().changeAsync(descriptor, key, changes, function, deadlineNanos);
+        return measured(
+                meters.changes(),
+                meters.changes().begin(),
+                () -> coordinator().changeAsync(descriptor, key, changes, function, deadlineNanos));
     }
 
     /** See {@link Coordinator#readAll}. */
@@ -397,7 +453,15 @@ public final class MapState<K, V> {
     Cell[] readAll(List<Key> keys, ConsistencyLevel level) {
         requireOpen();
         requireForReads(level);
-        return coordinator().readAll(descriptor, keys, level);
+        long began = meters.manyReads().begin();
+        try {
+            @Nullable Cell[] cells = coordinator().readAll(descriptor, keys, level);
+            meters.manyReads().end(began, null);
+            return cells;
+        } catch (KvException e) {
+            meters.manyReads().end(began, e);
+            throw e;
+        }
     }
 
     MapScan scan(ConsistencyLevel level) {
@@ -451,15 +515,18 @@ public final class MapState<K, V> {
         if (agreement.atomic() && (!levels.write().isMajority() || levels.writeQuorum() == Quorum.SLOPPY)) {
             throw notAtomic(levels.toString(), "a strict majority");
         }
-        return coordinator()
-                .write(
-                        descriptor,
-                        key,
-                        value,
-                        timeToLiveMicros(levels),
-                        levels.write(),
-                        levels.writeQuorum(),
-                        deadlineNanos);
+        return measured(
+                meters.writes(),
+                meters.writes().begin(),
+                () -> coordinator()
+                        .write(
+                                descriptor,
+                                key,
+                                value,
+                                timeToLiveMicros(levels),
+                                levels.write(),
+                                levels.writeQuorum(),
+                                deadlineNanos));
     }
 
     private void requireForReads(ConsistencyLevel level) {

@@ -114,8 +114,7 @@ record OrderedScan<K, V>(
                 wanted);
     }
 
-    private <T> Walk<T> walk(
-            Function<RangeScan, List<Found>> paging, Function<Found, @Nullable T> reader, long wanted) {
+    <T> Walk<T> walk(Function<RangeScan, List<Found>> paging, Function<Found, @Nullable T> reader, long wanted) {
         KeySpan rest = range == null || after == null ? range : order.behind(range, after);
         if (rest == null) {
             return new Walk<>(state, List::of, reader);

@@ -41,6 +41,7 @@ final class ControlLoop {
     private final Job rounds;
     private final Job ticks;
     private final Job retries;
+    private final Convergence convergence;
     private final long tickNanos;
     /** A view that an error has kept from being published. */
     private @Nullable ClusterView unpublished;
@@ -54,9 +55,10 @@ final class ControlLoop {
             Paxos.Vote vote,
             Supplier<RingEpoch> streamed,
             Consumer<ClusterView> publish,
-            BooleanSupplier stopped) {
-
+            BooleanSupplier stopped,
+            Convergence convergence) {
         this.seams = seams;
+        this.convergence = convergence;
         this.streamed = streamed;
         this.publish = publish;
         this.stopped = stopped;
@@ -166,6 +168,7 @@ final class ControlLoop {
         ring.store().catchUp(streamed.get());
         ring.round();
         publishChanges();
+        convergence.onRound(gossip.roster());
         double jitter = 1 + JITTER * (2 * seams.random().nextDouble() - 1);
         return (long) (seams.config().gossipIntervalNanos() * jitter);
     }
@@ -208,5 +211,6 @@ final class ControlLoop {
         }
         // A member must refuse requests of the previous state before it says that it knows the new one.
         gossip.announce(views.rings().state());
+        convergence.onNews(views.rings().epoch(), gossip.roster(), seams.clock().monotonicNanos());
     }
 }

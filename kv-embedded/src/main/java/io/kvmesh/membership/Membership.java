@@ -57,6 +57,7 @@ public final class Membership implements PeerSessions.Listener {
     private final AtomicBoolean started = new AtomicBoolean();
     private final AtomicBoolean closed = new AtomicBoolean();
     private final AtomicLong malformedMessages = new AtomicLong();
+    private final Convergence convergence = new Convergence();
     private volatile ClusterView view;
     /** For which change of the ring this member has fetched all that it gains. */
     private volatile RingEpoch streamed = RingEpoch.NONE;
@@ -135,7 +136,8 @@ public final class Membership implements PeerSessions.Listener {
                     saved.vote(),
                     () -> streamed,
                     this::publish,
-                    closed::get);
+                    closed::get,
+                    convergence);
             loop = begun;
             expectedMembers = begun.expectedMembers();
             begun.start(peers, saved, watched);
@@ -215,6 +217,10 @@ public final class Membership implements PeerSessions.Listener {
     /** The members and the ring as of now. Before the start it is empty. */
     public ClusterView view() {
         return view;
+    }
+
+    public Convergence convergence() {
+        return convergence;
     }
 
     /** How many gossip messages were refused because they were damaged or of an unknown format. */

@@ -1,5 +1,6 @@
 package io.kvmesh.node;
 
+import io.kvmesh.api.Alert;
 import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.Health;
 import io.kvmesh.api.KvConfig;
@@ -46,6 +47,7 @@ final class HealthCheck {
     private final @Nullable Mesh mesh;
     private final BooleanSupplier closed;
     private final HealthWatches watches;
+    private volatile List<Alert> alerts = List.of();
 
     /** @param mesh null in a store that is alone */
     HealthCheck(
@@ -110,17 +112,29 @@ final class HealthCheck {
         return true;
     }
 
-    Health health() {
-        return health(mesh == null ? List.of() : mesh.clocks().findings().problems());
+    List<Alert> alerts() {
+        return alerts;
     }
 
-    private Health health(List<String> ofClocks) {
+    void onAlerts(List<Alert> standing) {
+        alerts = standing;
+    }
+
+    Health health() {
+        List<String> warnings = new ArrayList<>(
+                mesh == null ? List.of() : mesh.clocks().findings().problems());
+        alerts.forEach(alert -> warnings.add(alert.text()));
+        return health(warnings);
+    }
+
+    /** @param warnings problems that do not by themselves keep a member from being stopped */
+    private Health health(List<String> warnings) {
         if (closed.getAsBoolean()) {
             return new Health(Health.Status.CLOSED, List.of("the store is closed"));
         }
         List<String> problems = ownProblems();
         Health.Status worst = engine.readOnlyReason().isEmpty() ? Health.Status.OK : Health.Status.READ_ONLY;
-        problems.addAll(ofClocks);
+        problems.addAll(warnings);
         addMeshProblems(problems);
         Health.Status status = worst == Health.Status.OK && !problems.isEmpty() ? Health.Status.DEGRADED : worst;
         return new Health(status, problems);

@@ -1,7 +1,9 @@
 package io.kvmesh.node;
 
+import io.kvmesh.api.CodecException;
 import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.HotKey;
+import io.kvmesh.api.KeyInfo;
 import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.MapSpec;
@@ -18,18 +20,24 @@ import io.kvmesh.map.Levels;
 import io.kvmesh.map.MapAgreements;
 import io.kvmesh.map.MapAgreements.Agreement;
 import io.kvmesh.map.MapState;
+import io.kvmesh.map.PlainMap;
+import io.kvmesh.metrics.CallMeter;
 import io.kvmesh.model.HybridClock;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.MapId;
+import io.kvmesh.repair.RepairHistory;
 import io.kvmesh.ring.Partitioner;
 import io.kvmesh.storage.Clearings;
 import io.kvmesh.storage.StorageEngine;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.BooleanSupplier;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
@@ -53,11 +61,18 @@ final class MapRegistry {
     private final Codecs codecs;
     private final StorageEngine engine;
     private final Coordinator coordinator;
+    private final CallMeter.Kinds meters;
+    private final CallMeter.Kinds unmeasured;
     private final HybridClock clock;
     private final Partitioner partitioner;
     private final BooleanSupplier closed;
     private final MapAgreements agreements;
     private final TreeMap<String, MapState<?, ?>> maps = new TreeMap<>();
+    /** The last view of each, whose levels tools use. Read without the monitor. */
+    private final Map<String, Viewed> views = new ConcurrentHashMap<>();
+
+    private record Viewed(MapState<?, ?> state, PlainMap<?, ?> plain) {}
+
     /** Those of them that {@link #openOwn} opened. */
     private final TreeSet<String> ownOpen = new TreeSet<>();
 
@@ -66,6 +81,8 @@ final class MapRegistry {
             KvConfig config,
             StorageEngine engine,
             Coordinator coordinator,
+            CallMeter.Kinds meters,
+            CallMeter.Kinds unmeasured,
             HybridClock clock,
             Partitioner partitioner,
             BooleanSupplier closed) {
@@ -73,6 +90,8 @@ final class MapRegistry {
         this.codecs = new Codecs(config.registeredTypes(), config.formerNames());
         this.engine = engine;
         this.coordinator = coordinator;
+        this.meters = meters;
+        this.unmeasured = unmeasured;
         this.clock = clock;
         this.partitioner = partitioner;
         this.closed = closed;
@@ -124,7 +143,7 @@ final class MapRegistry {
         ConsistencyLevel read = spec.readConsistency().orElse(allowed.apply(config.readConsistency()));
         ConsistencyLevel write = spec.writeConsistency().orElse(allowed.apply(config.writeConsistency()));
         boolean sloppy = spec.sloppyQuorum().orElse(config.sloppyQuorum() && !atomic);
-        return new DistributedKvMap<>(
+        DistributedKvMap<K, V> view = new DistributedKvMap<>(
                 state,
                 new Levels(
                         read,
@@ -133,6 +152,63 @@ final class MapRegistry {
                         sloppy ? Quorum.SLOPPY : Quorum.STRICT,
                         Levels.AS_THE_MAP_SAYS,
                         spec.staleness().toNanos()));
+        if (config.http().isPresent()) {
+            views.put(spec.name(), new Viewed(state, view.plain(codecs.plain())));
+        }
+        return view;
+    }
+
+    /** A map that is open here, for tools; null if it is not. */
+    @Nullable
+    PlainMap<?, ?> plainIfOpen(String name) {
+        requireNotOwn(name);
+        Viewed viewed = views.get(name);
+        return viewed == null || viewed.state.isEnded() ? null : viewed.plain;
+    }
+
+    /**
+     * Opens a map for tools, with the types that the members have agreed on. Null if there is no such map.
+     *
+     * @throws MapSpecMismatchException if only the application can tell its types
+     */
+    @Nullable
+    PlainMap<?, ?> openPlain(String name) {
+        Agreement agreement = agreements.find(name, engine.map(MapId.ofName(name)));
+        if (agreement == null) {
+            return null;
+        }
+        Class<?> keyType = codecs.plain().typeOfCodec(agreement.keyCodec());
+        Class<?> valueType = codecs.plain().typeOfCodec(agreement.valueCodec());
+        if (keyType == null || valueType == null) {
+            throw new MapSpecMismatchException("map '" + name + "' has keys of " + agreement.keyCodec()
+                    + " and values of " + agreement.valueCodec()
+                    + ", which this member does not know; ask a member whose application has opened it");
+        }
+        return openAs(MapSpec.of(name, keyType, valueType), agreement);
+    }
+
+    private <K, V> PlainMap<K, V> openAs(MapSpec<K, V> spec, Agreement agreement) {
+        return view(spec, take(spec, typesOf(spec), agreement, 0)).plain(codecs.plain());
+    }
+
+    /** Opens or creates a map by the names of its types. */
+    PlainMap<?, ?> createPlain(String name, String keyType, String valueType) {
+        try {
+            return open(MapSpec.of(name, typeNamed(keyType), typeNamed(valueType)))
+                    .plain(codecs.plain());
+        } catch (CodecException e) {
+            throw new IllegalArgumentException(e.getMessage(), e);
+        }
+    }
+
+    private Class<?> typeNamed(String name) {
+        Class<?> type = codecs.plain().typeNamed(name);
+        if (type == null) {
+            throw new IllegalArgumentException(
+                    "type '" + name + "' must be string, bytes, int, long, double, boolean, uuid, instant or another"
+                            + " scalar in small letters, or the full name of a registered class");
+        }
+        return type;
     }
 
     /**
@@ -149,6 +225,7 @@ final class MapRegistry {
         MapState<?, ?> open;
         synchronized (this) {
             open = maps.remove(name);
+            views.remove(name);
         }
         if (open != null) {
             open.end("was dropped; open it again");
@@ -226,12 +303,26 @@ final class MapRegistry {
     }
 
     /** Where a key of an open map lies. */
-    synchronized Key locate(String map, Object key) {
+    Key locate(String map, Object key) {
+        return keyOf(requireOpen(map), key);
+    }
+
+    /** @param history null in a store that is alone */
+    KeyInfo explain(String map, Object key, @Nullable RepairHistory history) {
+        MapState<?, ?> state = requireOpen(map);
+        Key located = keyOf(state, key);
+        return coordinator.explain(
+                state.descriptor(),
+                located,
+                history == null ? Optional.empty() : history.lastRepair(state.id(), located.partition()));
+    }
+
+    private synchronized MapState<?, ?> requireOpen(String map) {
         MapState<?, ?> state = maps.get(map);
         if (state == null) {
             throw new IllegalArgumentException("map '" + map + "' is not open on this member; open it first");
         }
-        return keyOf(state, key);
+        return state;
     }
 
     /** The map if it is open here; null if it is not. */
@@ -274,6 +365,7 @@ final class MapRegistry {
                 types.values,
                 partitioner,
                 coordinator,
+                OWN.contains(spec.name()) ? unmeasured : meters,
                 clock,
                 Math.max(config.keyBytesMax(), bytes),
                 Math.max(config.valueBytesMax(), bytes),

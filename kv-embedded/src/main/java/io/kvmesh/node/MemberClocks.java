@@ -96,6 +96,13 @@ final class MemberClocks {
         return Findings.of(view.get(), spans());
     }
 
+    /** How long the last question to each living member took, there and back. */
+    synchronized SortedMap<NodeId, Long> roundTripNanos() {
+        SortedMap<NodeId, Long> trips = new TreeMap<>();
+        readings.forEach((node, reading) -> trips.put(node, reading.roundTripNanos));
+        return trips;
+    }
+
     private long round() {
         synchronized (this) {
             if (closed) {
@@ -141,7 +148,11 @@ final class MemberClocks {
 
     private void onTime(NodeId from, long wallMicros, long askedNanos, long nowNanos) {
         Reading reading = new Reading(
-                wallMicros - micros(nowNanos), wallMicros - micros(askedNanos), stamps.offsetMicros(), nowNanos);
+                wallMicros - micros(nowNanos),
+                wallMicros - micros(askedNanos),
+                stamps.offsetMicros(),
+                nowNanos,
+                nowNanos - askedNanos);
         synchronized (this) {
             readings.put(from, reading);
         }
@@ -197,7 +208,7 @@ final class MemberClocks {
      *
      * @param ownMicros how far this member's wall clock was ahead of its monotonic one
      */
-    private record Reading(long lowMicros, long highMicros, long ownMicros, long atNanos) {}
+    private record Reading(long lowMicros, long highMicros, long ownMicros, long atNanos, long roundTripNanos) {}
 
     /** Between which bounds the distance of a clock lies. */
     record Span(long lowMicros, long highMicros) {

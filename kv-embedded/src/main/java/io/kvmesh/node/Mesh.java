@@ -239,6 +239,10 @@ final class Mesh implements Membership.Listener {
         return antiEntropy;
     }
 
+    RepairHistory repairHistory() {
+        return repairHistory;
+    }
+
     DamageRepair damageRepair() {
         return damageRepair;
     }

@@ -9,6 +9,7 @@ import io.kvmesh.api.KvLock;
 import io.kvmesh.api.KvMap;
 import io.kvmesh.api.KvRateLimiter;
 import io.kvmesh.api.MapSpec;
+import io.kvmesh.api.Metric;
 import io.kvmesh.api.SplitKey;
 import io.kvmesh.api.StoreException;
 import io.kvmesh.codec.ByteWriter;
@@ -16,11 +17,13 @@ import io.kvmesh.coordinator.Coordinator;
 import io.kvmesh.coordinator.CoordinatorContext;
 import io.kvmesh.map.DistributedKvMap;
 import io.kvmesh.map.MapTools;
+import io.kvmesh.map.PlainMap;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.metadata.NodeStore;
 import io.kvmesh.metadata.NodeStoreCopy;
 import io.kvmesh.metadata.NodeStoreException;
 import io.kvmesh.metadata.sqlite.SqliteNodeStore;
+import io.kvmesh.metrics.CallMeter;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.HybridClock;
 import io.kvmesh.model.Key;
@@ -40,6 +43,8 @@ import io.kvmesh.transport.Messenger.RequestHandler;
 import io.kvmesh.transport.Verb;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
@@ -59,6 +64,10 @@ public final class Node implements AutoCloseable {
     private static final long AGREEMENTS_LOOK_NANOS = TimeUnit.SECONDS.toNanos(8);
     private static final long COMPACTION_LOOK_NANOS = TimeUnit.MINUTES.toNanos(10);
 
+    /** The maps of locks, counters and limits, with the types of their values. */
+    private static final Map<String, Class<?>> TOOL_MAPS = Map.of(
+            "kv.locks", String.class, "kv.counters", Long.class, "kv.splits", Long.class, "kv.limits", Long.class);
+
     private final Environment environment;
     private final StorageEngine engine;
     /** Null in a store that is alone. */
@@ -70,6 +79,10 @@ public final class Node implements AutoCloseable {
     private final HealthCheck health;
     private final NodeAdmin admin;
 
+    /** Null if no metrics are recorded. */
+    private final @Nullable Monitor monitor;
+
+    private final MeshFigures figures;
     private final AtomicBoolean closed = new AtomicBoolean();
 
     private Node(KvConfig config, Environment environment, StorageEngine engine, Partitioner partitioner) {
@@ -114,7 +127,16 @@ public final class Node implements AutoCloseable {
                         config.speculativeDelay())
                 .with(mesh == null ? null : mesh.handoff(), config.durability() == Durability.SYNC);
         coordinator = new Coordinator(context);
-        maps = new MapRegistry(config, engine, coordinator, stamps, partitioner, closed::get);
+        CallMeter.Kinds meters = CallMeter.Kinds.of(clock, config.metrics());
+        maps = new MapRegistry(
+                config,
+                engine,
+                coordinator,
+                meters,
+                CallMeter.Kinds.of(clock, false),
+                stamps,
+                partitioner,
+                closed::get);
         tools = new MapTools(clock, environment.blocking());
         health = new HealthCheck(config, engine, environment.scheduler(), mesh, closed::get);
         admin = new NodeAdmin(
@@ -123,7 +145,56 @@ public final class Node implements AutoCloseable {
                 maps,
                 health,
                 new RingAdmin(view, mesh, maps, closed::get),
-                new NodeCopies(environment, engine::copies, () -> knownMembers(config)));
+                new NodeCopies(environment, engine::copies, () -> knownMembers(config)),
+                this::metrics);
+        MemberMetrics measured = new MemberMetrics(admin, view, mesh, coordinator, meters, clock);
+        monitor = config.metrics() ? new Monitor(config, environment, measured, health::onAlerts) : null;
+        figures = new MeshFigures(environment, view, mesh == null ? null : mesh.messenger(), this::ownFigures);
+    }
+
+    private List<Metric> metrics() {
+        return monitor == null ? List.of() : monitor.metrics();
+    }
+
+    private Monitor.@Nullable Figures ownFigures() {
+        return monitor == null ? null : monitor.figures();
+    }
+
+    /** Only of a store that records metrics. */
+    public Monitor monitor() {
+        return Objects.requireNonNull(monitor, "this store records no metrics");
+    }
+
+    public MeshFigures figures() {
+        return figures;
+    }
+
+    /**
+     * A map for tools, in a store that serves HTTP; null if there is no such map.
+     *
+     * @throws io.kvmesh.api.MapSpecMismatchException if only an application that has opened it can tell its types
+     */
+    public @Nullable PlainMap<?, ?> plainMap(String name) {
+        PlainMap<?, ?> open = maps.plainIfOpen(name);
+        if (open != null) {
+            return open;
+        }
+        Class<?> ofTool = TOOL_MAPS.get(name);
+        if (ofTool == null) {
+            return maps.openPlain(name);
+        }
+        if (maps.names().contains(name)) {
+            toolMap(name, ofTool);
+        }
+        return maps.plainIfOpen(name);
+    }
+
+    /** Opens or creates a map for tools, by the names of its types. */
+    public PlainMap<?, ?> createPlainMap(String name, String keyType, String valueType) {
+        if (TOOL_MAPS.containsKey(name)) {
+            throw new IllegalArgumentException("map '" + name + "' is the store's own; take another name");
+        }
+        return maps.createPlain(name, keyType, valueType);
     }
 
     /** The mesh is made before the coordinator, and calls this only once it is started. */
@@ -190,6 +261,15 @@ public final class Node implements AutoCloseable {
         return maps.names();
     }
 
+    /** The maps of which this member has tables or memtables, in their order. */
+    public List<String> storedMapNames() {
+        return engine.maps().stream()
+                .map(MapDescriptor::givenName)
+                .distinct()
+                .sorted()
+                .toList();
+    }
+
     public boolean drop(String map) {
         return maps.drop(map);
     }
@@ -233,6 +313,9 @@ public final class Node implements AutoCloseable {
 
     private void closeAll() {
         try {
+            if (monitor != null) {
+                monitor.close();
+            }
             if (mesh != null) {
                 mesh.close(coordinator);
             }
@@ -266,6 +349,9 @@ public final class Node implements AutoCloseable {
                     .job(Lane.CONTROL, "learning of maps", AGREEMENTS_LOOK_NANOS, this::refreshMaps)
                     .runAfter(AGREEMENTS_LOOK_NANOS);
             mesh.awaitReads();
+        }
+        if (monitor != null) {
+            monitor.start();
         }
         long tookMillis = (environment.clock().monotonicNanos() - startNanos) / 1_000_000;
         LOG.info(

@@ -1,11 +1,14 @@
 package io.kvmesh.node;
 
 import io.kvmesh.api.Admin;
+import io.kvmesh.api.Alert;
 import io.kvmesh.api.BackupInfo;
 import io.kvmesh.api.Health;
 import io.kvmesh.api.HintsInfo;
 import io.kvmesh.api.HotKey;
+import io.kvmesh.api.KeyInfo;
 import io.kvmesh.api.MemberInfo;
+import io.kvmesh.api.Metric;
 import io.kvmesh.api.RepairInfo;
 import io.kvmesh.api.RepairResult;
 import io.kvmesh.api.RingInfo;
@@ -26,6 +29,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -42,6 +46,7 @@ final class NodeAdmin implements Admin {
     private final MapRegistry maps;
     private final HealthCheck health;
     private final RingAdmin ring;
+    private final Supplier<List<Metric>> metrics;
 
     /** @param mesh null in a store that is alone */
     NodeAdmin(
@@ -50,7 +55,9 @@ final class NodeAdmin implements Admin {
             MapRegistry maps,
             HealthCheck health,
             RingAdmin ring,
-            NodeCopies copies) {
+            NodeCopies copies,
+            Supplier<List<Metric>> metrics) {
+        this.metrics = metrics;
         this.engine = engine;
         this.mesh = mesh;
         this.maps = maps;
@@ -122,6 +129,24 @@ final class NodeAdmin implements Admin {
     @Override
     public List<HotKey> hotKeys() {
         return maps.hotKeys();
+    }
+
+    @Override
+    public List<Metric> metrics() {
+        return metrics.get();
+    }
+
+    @Override
+    public List<Alert> alerts() {
+        return health.alerts();
+    }
+
+    @Override
+    public KeyInfo explain(String map, Object key) {
+        return maps.explain(
+                Objects.requireNonNull(map, "map"),
+                Objects.requireNonNull(key, "key"),
+                mesh == null ? null : mesh.repairHistory());
     }
 
     @Override

@@ -52,7 +52,8 @@ public final class ProductionEnvironment {
         PeerAddress advertised = config.advertisedHost()
                 .map(name -> new PeerAddress(name, config.advertisedPort()))
                 .orElse(null);
-        return new JGroupsTransport(host, config.bindPort(), config.tls().orElse(null), advertised);
+        return new JGroupsTransport(host, config.bindPort(), config.tls().orElse(null), advertised)
+                .withSecrets(config.sharedSecret());
     }
 
     private static String threadNameOf(KvConfig config) {

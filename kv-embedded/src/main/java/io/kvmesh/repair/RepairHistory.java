@@ -10,8 +10,11 @@ import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.storage.StorageEngine.RepairedUntil;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
 import java.util.Collection;
 import java.util.Map;
+import java.util.Optional;
 import java.util.TreeSet;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLongArray;
@@ -167,6 +170,14 @@ public final class RepairHistory {
     public long repairedUntilMicros(MapId map, int partition) {
         long beginMicros = lastBeginMicros(map, partition);
         return beginMicros == NEVER ? Long.MIN_VALUE : beginMicros - gcGraceMicros;
+    }
+
+    /** When the last comparison of a partition began in which all replicas took part. */
+    public Optional<Instant> lastRepair(MapId map, int partition) {
+        long beginMicros = lastBeginMicros(map, partition);
+        return beginMicros == NEVER
+                ? Optional.empty()
+                : Optional.of(Instant.EPOCH.plus(beginMicros, ChronoUnit.MICROS));
     }
 
     /** The partition is not held any more, and one day it may be held anew: then it was never compared. */

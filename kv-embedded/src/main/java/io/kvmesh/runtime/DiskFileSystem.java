@@ -13,6 +13,7 @@ import java.nio.channels.ClosedByInterruptException;
 import java.nio.channels.ClosedChannelException;
 import java.nio.channels.FileChannel;
 import java.nio.file.FileAlreadyExistsException;
+import java.nio.file.FileStore;
 import java.nio.file.FileSystemException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
@@ -253,6 +254,12 @@ public final class DiskFileSystem implements FileSystem {
     @Override
     public long usableBytes(Path directory) throws IOException {
         return Files.getFileStore(directory).getUsableSpace();
+    }
+
+    @Override
+    public long usedBytes(Path directory) throws IOException {
+        FileStore disk = Files.getFileStore(directory);
+        return disk.getTotalSpace() - disk.getUnallocatedSpace();
     }
 
     private static FileAttribute<?>[] ownerOnly(Path path, String permissions) {

@@ -93,6 +93,11 @@ public interface FileSystem {
     /** Bytes that may still be written to the disk that holds this directory. */
     long usableBytes(Path directory) throws IOException;
 
+    /** Bytes that anybody's files take of the disk that holds this directory; 0 if that is not known. */
+    default long usedBytes(Path directory) throws IOException {
+        return 0;
+    }
+
     /** A file that only grows. One thread at a time. */
     interface AppendFile extends AutoCloseable {
         void append(byte[] bytes, int offset, int length) throws IOException;

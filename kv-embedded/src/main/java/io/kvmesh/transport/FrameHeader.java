@@ -15,6 +15,7 @@ import java.util.concurrent.TimeUnit;
  * <p>version (1), verb (1), kind (1), correlation (8), time left in microseconds or 0 for no deadline (8).
  */
 final class FrameHeader {
+    /** Of the frames of all verbs that {@link #versionOf} does not name. */
     static final int VERSION = 4;
     /** Of the frames by which members find out whether they share a version: it never changes. */
     static final int HELLO_VERSION = 1;
@@ -94,10 +95,11 @@ final class FrameHeader {
         return new PeerId(new NodeId(payload.readLong()), payload.readLong());
     }
 
-    /** The version of the frames of a verb. */
+    /** The version of the protocol that last changed the frames of a verb. They go only to peers that speak it. */
     static int versionOf(Verb verb) {
         return switch (verb) {
             case HELLO, HELLO_ACK, HELLO_REJECT -> HELLO_VERSION;
+            case FIGURES -> 5;
             default -> VERSION;
         };
     }

@@ -248,7 +248,7 @@ final class Handshake {
             reject(greeting.address(), attemptId, reason);
             return;
         }
-        PeerSession session = open(from, greeting.address());
+        PeerSession session = open(from, greeting);
         send(from, HelloFrames.greeting(Verb.HELLO_ACK, attemptId, greeting()));
         if (!session.isAgreed()) {
             connect(from, greeting.address());
@@ -333,8 +333,8 @@ final class Handshake {
         int others = greeting.hello().protocolHighest();
         return "the member at " + selfAddress + " speaks version " + own + " of the protocol between members, and the"
                 + " member at " + greeting.address() + " speaks version " + others
-                + "; all members must speak the same:"
-                + " update KvMesh on the member at " + (own < others ? selfAddress : greeting.address());
+                + "; they are too far apart:" + " update KvMesh on the member at "
+                + (own < others ? selfAddress : greeting.address());
     }
 
     private void reject(PeerAddress address, long attemptId, String reason) {
@@ -362,7 +362,7 @@ final class Handshake {
                 || succession(known, greeting) != Succession.GRANTED) {
             return;
         }
-        PeerSession session = open(from, greeting.address());
+        PeerSession session = open(from, greeting);
         boolean isNew = !session.isAgreed();
         session.setAgreed(true);
         noteSilence(session, false);
@@ -424,7 +424,8 @@ final class Handshake {
     }
 
     /** The session with this generation, made if needed. */
-    private PeerSession open(PeerId peer, PeerAddress address) {
+    private PeerSession open(PeerId peer, Greeting greeting) {
+        PeerAddress address = greeting.address();
         // Before any answer, and each time: its host may have got an address only now, or another one.
         transport.learn(peer, address);
         PeerSession known = sessions.get(peer.node());
@@ -435,7 +436,7 @@ final class Handshake {
         if (known != null) {
             close(known);
         }
-        PeerSession session = new PeerSession(peer, address);
+        PeerSession session = new PeerSession(peer, address, self.versionWith(greeting.hello()));
         sessions.put(peer.node(), session);
         return session;
     }

@@ -5,9 +5,9 @@ import org.jspecify.annotations.Nullable;
 /**
  * What a member says of itself before any data flows; two members talk only if their terms agree. Immutable.
  *
- * <p>A member of this release speaks the highest version that it names and no other. It names 1 as the lowest all the
- * same: members of version 1 would refuse it otherwise, in words that do not tell which of the two is to be updated.
- * So they answer, and are refused in the words of {@link Handshake}.
+ * <p>Two members speak the lower of their newest versions, if both can. A member names 1 as the lowest all the same:
+ * members of version 1 would refuse it otherwise, in words that do not tell which of the two is to be updated. So they
+ * answer, and are refused in the words of {@link Handshake}.
  *
  * @param clusterName the name that all members of a mesh share
  * @param partitionCount into how many partitions the mesh cuts its ring
@@ -19,11 +19,17 @@ public record Hello(String clusterName, int partitionCount, PeerId peer, int pro
     /** The longest cluster name in bytes of UTF-8. */
     public static final int CLUSTER_NAME_BYTES_MAX = 255;
 
+    /** The newest version of the protocol between members. */
+    public static final int VERSION = 5;
+
+    /** The oldest version that this release still speaks. */
+    static final int VERSION_SPOKEN_LOWEST = 4;
+
     private static final int VERSION_ANSWERED_LOWEST = 1;
 
     /** The terms of a member of this release. */
     public Hello(String clusterName, int partitionCount, PeerId peer) {
-        this(clusterName, partitionCount, peer, VERSION_ANSWERED_LOWEST, FrameHeader.VERSION);
+        this(clusterName, partitionCount, peer, VERSION_ANSWERED_LOWEST, VERSION);
     }
 
     /** Why this member cannot talk to the other one, or null if it can. Names both values, the own one first. */
@@ -40,8 +46,12 @@ public record Hello(String clusterName, int partitionCount, PeerId peer, int pro
         return null;
     }
 
-    /** Whether the other member speaks the version that this one speaks. */
+    /** The version that both would speak. */
+    int versionWith(Hello other) {
+        return Math.min(protocolHighest, other.protocolHighest);
+    }
+
     boolean sharesVersionWith(Hello other) {
-        return other.protocolLowest <= protocolHighest && protocolHighest <= other.protocolHighest;
+        return versionWith(other) >= Math.max(VERSION_SPOKEN_LOWEST, other.protocolLowest);
     }
 }

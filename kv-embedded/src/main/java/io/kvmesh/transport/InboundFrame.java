@@ -2,6 +2,7 @@ package io.kvmesh.transport;
 
 import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.runtime.Invariants;
 import java.util.List;
@@ -86,7 +87,7 @@ final class InboundFrame implements InboundRequest {
 
     @Override
     public void passOn(List<NodeId> to, Verb passedVerb, ByteReader payload) {
-        Invariants.check(kind == FrameHeader.KIND_REQUEST, "only a request is passed on");
+        requireRequest();
         int count = payload.remaining();
         ByteWriter frame = FrameHeader.startPassedOn(
                         passedVerb,
@@ -103,8 +104,15 @@ final class InboundFrame implements InboundRequest {
         reply(newAnswer(FrameHeader.KIND_OVERLOADED, 0));
     }
 
+    /** The sender has chosen the kind, so a wrong one is no mistake of this member. */
+    private void requireRequest() {
+        if (kind != FrameHeader.KIND_REQUEST) {
+            throw new MalformedBytesException(verb + " came as a one-way message, and must be a request");
+        }
+    }
+
     private synchronized void claimAnswer() {
-        Invariants.check(kind == FrameHeader.KIND_REQUEST, "only a request is answered");
+        requireRequest();
         Invariants.check(!answered, "a request is answered once");
         answered = true;
     }

@@ -188,6 +188,17 @@ public final class PeerMessenger implements Messenger, PeerSessions, AutoCloseab
         return session != null && session.isAgreed();
     }
 
+    /** The version of the protocol that is agreed with a peer; 0 if there is no session. */
+    public int versionWith(NodeId peer) {
+        PeerSession session = sessions.get(peer);
+        return session == null || !session.isAgreed() ? 0 : session.version;
+    }
+
+    /** Whether there is a session with a peer that knows a verb. */
+    public boolean understands(NodeId peer, Verb verb) {
+        return versionWith(peer) >= FrameHeader.versionOf(verb);
+    }
+
     @Override
     public boolean isBusy(NodeId peer) {
         PeerSession session = sessions.get(peer);
@@ -256,7 +267,7 @@ public final class PeerMessenger implements Messenger, PeerSessions, AutoCloseab
             return;
         }
         PeerSession session = sessions.get(to);
-        if (session == null || !session.isAgreed()) {
+        if (session == null || !session.isAgreed() || session.version < FrameHeader.version(request.array(), 0)) {
             fail(operation, to, Failure.NO_SESSION);
             return;
         }

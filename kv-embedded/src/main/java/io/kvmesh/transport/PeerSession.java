@@ -6,6 +6,10 @@ package io.kvmesh.transport;
  */
 final class PeerSession extends PeerBudget {
     final PeerId peer;
+
+    /** Of the protocol that both speak. */
+    final int version;
+
     private volatile PeerAddress address;
     private volatile boolean agreed;
     /** Used by the control lane only. */
@@ -13,7 +17,8 @@ final class PeerSession extends PeerBudget {
 
     private volatile boolean closed;
 
-    PeerSession(PeerId peer, PeerAddress address) {
+    PeerSession(PeerId peer, PeerAddress address, int version) {
+        this.version = version;
         this.peer = peer;
         this.address = address;
     }

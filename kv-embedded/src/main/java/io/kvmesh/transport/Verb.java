@@ -14,6 +14,8 @@ public enum Verb {
     RING(14),
     /** Asks for the time. */
     CLOCK(15),
+    /** Asks for the main figures of a member. */
+    FIGURES(16),
     REPLICA_WRITE(20),
     REPLICA_READ(21),
     REPLICA_READ_VERSION(22),

@@ -11,6 +11,7 @@ import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 final class HandshakeTest {
@@ -204,19 +205,35 @@ final class HandshakeTest {
 
     @Test
     void aMemberOfALaterVersionIsRejectedAndBothSaySoAndWhichToUpdate() {
-        int later = FrameHeader.VERSION + 1;
+        int later = Hello.VERSION + 1;
         assertMismatch(
                 new Hello("test", 64, peer(2), later, later),
-                "10.0.0.1:7001 speaks version " + FrameHeader.VERSION + " ",
+                "10.0.0.1:7001 speaks version " + Hello.VERSION + " ",
                 "10.0.0.1:7002 speaks version " + later + ";",
                 "update KvMesh on the member at 10.0.0.1:7001");
+    }
+
+    @ParameterizedTest
+    @CsvSource({"4, 4, false", "5, 5, true", "6, 5, true"})
+    void membersOfNeighbouringVersionsSpeakTheLowerOne(int newest, int agreed, boolean knowsFigures) {
+        Member one = mesh.member(1);
+        Member two = mesh.member(new Hello("test", 64, peer(2), 1, newest), 7002);
+        mesh.join(one, two);
+
+        assertThat(one.messenger.versionWith(two.node)).isEqualTo(agreed);
+        assertThat(two.messenger.versionWith(one.node)).isEqualTo(agreed);
+        assertThat(one.messenger.understands(two.node, Verb.REPLICA_READ)).isTrue();
+        long deadlineNanos = mesh.in(100);
+        one.send(Verb.FIGURES, one.messenger.begin(new Member.Operation(), deadlineNanos), deadlineNanos, "", two);
+        mesh.settle();
+        assertThat(net.countOf(Verb.FIGURES)).isEqualTo(knowsFigures ? 1 : 0);
     }
 
     @Test
     void aMemberOfSeveralVersionsIsAcceptedIfThisOneIsAmongThem() {
         Member one = mesh.member(1);
         PeerId two = peer(2);
-        Hello hello = new Hello("test", 64, two, FrameHeader.VERSION, FrameHeader.VERSION + 1);
+        Hello hello = new Hello("test", 64, two, Hello.VERSION, Hello.VERSION + 1);
         one.port.receive(
                 two,
                 HelloFrames.greeting(Verb.HELLO, 1, new Greeting(hello, new PeerAddress("10.0.0.1", 7002)))
@@ -252,13 +269,9 @@ final class HandshakeTest {
                 .isEqualTo(1);
         one.port.receive(peer(2), HexFormat.of().parseHex(bytes.replace(" ", "")));
         mesh.settle();
-        String sentence =
-                "the member at 10.0.0.1:7001 speaks version " + FrameHeader.VERSION + " of the protocol between"
-                        + " members, and the member at"
-                        + " 10.0.0.1:7002 speaks version"
-                        + " 1; all members must speak the"
-                        + " same: update KvMesh on the"
-                        + " member at 10.0.0.1:7002";
+        String sentence = "the member at 10.0.0.1:7001 speaks version " + Hello.VERSION
+                + " of the protocol between members, and the member at 10.0.0.1:7002 speaks"
+                + " version 1; they are too far apart: update KvMesh on the member at 10.0.0.1:7002";
         assertThat(one.rejections).containsExactly("10.0.0.1:7002 " + sentence);
         assertThat(one.messenger.hasSession(new NodeId(2))).isFalse();
     }

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.kvmesh.api.OverloadedException;
 import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.model.NodeId;
 import java.util.ArrayList;
 import java.util.List;
@@ -56,8 +57,8 @@ final class PeerMessengerTest {
         mesh.advance(100_000);
         assertThat(message.isExpired()).isFalse();
         assertThatThrownBy(() -> message.reply(message.newReply(0)))
-                .isInstanceOf(IllegalStateException.class)
-                .hasMessageContaining("only a request is answered");
+                .isInstanceOf(MalformedBytesException.class)
+                .hasMessageContaining("must be a request");
     }
 
     @Test

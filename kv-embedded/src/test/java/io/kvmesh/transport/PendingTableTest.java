@@ -49,7 +49,7 @@ final class PendingTableTest {
 
     @Test
     void anOperationSettlesEachRequestOnceAndGivesTheRestBackAtItsEnd() {
-        PeerSession session = new PeerSession(new PeerId(new NodeId(1), 1), new PeerAddress("h", 1));
+        PeerSession session = new PeerSession(new PeerId(new NodeId(1), 1), new PeerAddress("h", 1), Hello.VERSION);
         MessengerLimits limits = new MessengerLimits(100, 1000, 10, 10, 1000);
         PendingOperation operation = new PendingOperation(1, NOBODY, 0);
         for (int i = 1; i <= 9; i++) {

@@ -15,9 +15,13 @@ import org.junit.jupiter.api.io.TempDir;
 
 class ModulePathTest {
     private static final Pattern NEEDED =
-            Pattern.compile("kv-embedded|jgroups|kryo5|sqlite-jdbc|caffeine|lz4-java|slf4j-api|jspecify");
+            Pattern.compile("kv-embedded|jgroups|kryo5|sqlite-jdbc|caffeine|lz4-java|slf4j-api|jspecify"
+                    + "|httpcore5|jackson-core|HdrHistogram");
 
-    /** Each dependency is used: a socket, the node store, a record as a value, and a table that is read again. */
+    /**
+     * Each dependency is used: two sockets, metrics, the node store, a record as a value, and a table that is read
+     * again.
+     */
     @Test
     void anApplicationThatRequiresOnlyTheLibraryRunsAMember(@TempDir Path directory) throws Exception {
         Path module = Files.writeString(
@@ -29,7 +33,7 @@ class ModulePathTest {
                     record User(String name) {}
                     public static void main(String[] arguments) {
                         try (var store = io.kvmesh.KvStore.builder().directory(java.nio.file.Path.of("data"))
-                                .cluster("app").bind("127.0.0.1", 0).register(User.class).open()) {
+                                .cluster("app").bind("127.0.0.1", 0).http(0).register(User.class).open()) {
                             var users = store.map("users", Id.class, User.class);
                             users.set(new Id(1), new User("Ada"));
                             store.admin().flush();

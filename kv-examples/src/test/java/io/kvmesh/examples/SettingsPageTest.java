@@ -39,10 +39,22 @@ class SettingsPageTest {
             "inFlightPerPeerMax",
             List.of("inFlightPerPeerMax", "inFlightBytesPerPeerMax"),
             "register",
-            List.of("registeredTypes"));
+            List.of("registeredTypes"),
+            "httpTls",
+            List.of("http"),
+            "httpToken",
+            List.of("http"),
+            "httpLimits",
+            List.of(),
+            "alertLimits",
+            List.of());
 
     /** Settings whose default follows from something else. */
     private static final Map<String, String> DERIVED = Map.of(
+            "httpLimits",
+            "`HttpLimits.DEFAULT`",
+            "alertLimits",
+            "`AlertLimits.DEFAULT`",
             "expectMembers",
             "by the seeds",
             "speculativeDelay",

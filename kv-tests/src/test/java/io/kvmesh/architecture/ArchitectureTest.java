@@ -21,7 +21,10 @@ class ArchitectureTest {
     private static final PackageTable PACKAGES = new PackageTable(
             Library.ROOT,
             Map.ofEntries(
-                    row("", "node", "api"),
+                    row("", "http", "node", "api"),
+                    row("http", "node", "map", "metrics", "codec", "model", "api"),
+                    row("metrics", "runtime", "api"),
+                    row("metrics.export", "metrics", "api"),
                     row("api"),
                     row("runtime", "api"),
                     row("model", "runtime", "api"),
@@ -70,6 +73,7 @@ class ArchitectureTest {
                     row(
                             "coordinator",
                             "hint",
+                            "metrics",
                             "cache",
                             "replica",
                             "storage",
@@ -93,10 +97,12 @@ class ArchitectureTest {
                             "codec",
                             "runtime",
                             "api"),
-                    row("map", "coordinator", "cache", "ring", "codec", "model", "runtime", "api"),
+                    row("map", "coordinator", "metrics", "cache", "ring", "codec", "model", "runtime", "api"),
                     row(
                             "node",
                             "map",
+                            "metrics",
+                            "metrics.export",
                             "cache",
                             "coordinator",
                             "repair",
@@ -118,25 +124,22 @@ class ArchitectureTest {
 
     private static final ThirdParties THIRD_PARTIES = new ThirdParties(
             List.of("java", "org.slf4j", "org.jspecify", Library.ROOT),
-            Map.of(
-                    "org.jgroups",
-                    List.of("io.kvmesh.transport.jgroups"),
-                    "com.esotericsoftware",
-                    List.of("io.kvmesh.codec"),
-                    "java.sql",
-                    List.of("io.kvmesh.metadata.sqlite"),
-                    "javax.net.ssl",
-                    List.of("io.kvmesh.api", "io.kvmesh.transport.jgroups"),
-                    "com.sun.management",
-                    List.of("io.kvmesh.runtime"),
-                    "org.sqlite",
-                    List.of("io.kvmesh.metadata.sqlite"),
-                    "net.jpountz",
-                    List.of("io.kvmesh.storage.sstable"),
-                    "com.github.luben",
-                    List.of("io.kvmesh.storage.sstable"),
-                    "com.github.benmanes.caffeine",
-                    List.of("io.kvmesh.cache", "io.kvmesh.storage.sstable")));
+            Map.ofEntries(
+                    row("org.jgroups", "io.kvmesh.transport.jgroups"),
+                    row("com.esotericsoftware", "io.kvmesh.codec"),
+                    row("java.sql", "io.kvmesh.metadata.sqlite"),
+                    row("javax.net.ssl", "io.kvmesh.api", "io.kvmesh.transport.jgroups", "io.kvmesh.http"),
+                    row("javax.crypto", "io.kvmesh.transport.jgroups"),
+                    row("javax.management", "io.kvmesh.metrics.export"),
+                    row("com.sun.management", "io.kvmesh.runtime"),
+                    row("org.sqlite", "io.kvmesh.metadata.sqlite"),
+                    row("net.jpountz", "io.kvmesh.storage.sstable"),
+                    row("com.github.luben", "io.kvmesh.storage.sstable"),
+                    row("com.github.benmanes.caffeine", "io.kvmesh.cache", "io.kvmesh.storage.sstable"),
+                    row("org.apache.hc.core5", "io.kvmesh.http"),
+                    row("com.fasterxml.jackson.core", "io.kvmesh.http"),
+                    row("org.HdrHistogram", "io.kvmesh.metrics"),
+                    row("io.micrometer", "io.kvmesh.metrics.export")));
 
     /** Where the seams have their production versions. */
     private static final List<String> SEAMS =

@@ -58,6 +58,7 @@ public final class JGroupsTransport implements Transport {
     private final ConcurrentHashMap<PeerId, UUID> learned = new ConcurrentHashMap<>();
     private final AtomicLong viewIds = new AtomicLong();
     private volatile @Nullable Running running;
+    private List<String> secrets = List.of();
     private boolean closed;
 
     /**
@@ -97,6 +98,12 @@ public final class JGroupsTransport implements Transport {
         this.names = names;
     }
 
+    /** Lets only peers connect that prove one of these secrets, and proves the first. Before the start. */
+    public synchronized JGroupsTransport withSecrets(List<String> shared) {
+        secrets = List.copyOf(shared);
+        return this;
+    }
+
     @Override
     public synchronized PeerAddress start(PeerId self, FrameReceiver receiver) throws IOException {
         if (closed || running != null) {
@@ -107,7 +114,7 @@ public final class JGroupsTransport implements Transport {
         KvTcp tcp = null;
         try {
             InetAddress bound = boundAddress();
-            tcp = new KvTcp(bound, port, tls, threads, new WireParser(self, guard(receiver)));
+            tcp = new KvTcp(bound, port, tls, secrets, threads, new WireParser(self, guard(receiver)));
             tcp.setExternalAddr(toldAddress(bound));
             tcp.setExternalPort(advertised == null ? 0 : advertised.port());
             KvChannel channel = new KvChannel(addressOf(self), tcp);

@@ -57,7 +57,13 @@ final class KvTcp extends TP implements PeerSockets.Receiver {
      *
      * @param tls encrypts all connections and demands a certificate that it trusts of both sides; null for none
      */
-    KvTcp(InetAddress host, int port, @Nullable SSLContext tls, TransportThreads threads, WireParser parser)
+    KvTcp(
+            InetAddress host,
+            int port,
+            @Nullable SSLContext tls,
+            List<String> secrets,
+            TransportThreads threads,
+            WireParser parser)
             throws IOException {
         this.parser = parser;
         queues = new KvBundler(threads, new Sockets());
@@ -65,7 +71,7 @@ final class KvTcp extends TP implements PeerSockets.Receiver {
         useVirtualThreads(false);
         getThreadPool().setMinThreads(2).setMaxThreads(16);
         setBundler(queues);
-        sockets = new PeerSockets(host, port, tls, threads, this);
+        sockets = new PeerSockets(host, port, tls, secrets.isEmpty() ? null : new SecretProof(secrets), threads, this);
     }
 
     @Override

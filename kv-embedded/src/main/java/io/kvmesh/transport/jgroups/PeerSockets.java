@@ -39,6 +39,7 @@ import java.util.function.Predicate;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLEngine;
 import javax.net.ssl.SSLException;
+import javax.net.ssl.SSLSession;
 import javax.net.ssl.SSLSocket;
 import org.jgroups.stack.IpAddress;
 import org.jspecify.annotations.Nullable;
@@ -96,6 +97,7 @@ final class PeerSockets {
 
     private final ServerSocket listening;
     private final @Nullable SSLContext tls;
+    private final @Nullable SecretProof secret;
     private final TransportThreads threads;
     private final Receiver receiver;
     private final LongSupplier clock;
@@ -138,10 +140,17 @@ final class PeerSockets {
      *
      * @param port 0 for one that the operating system chooses
      * @param tls encrypts all connections and demands of both sides a certificate that it trusts; null for none
+     * @param secret what both sides prove then; null for nothing
      */
-    PeerSockets(InetAddress host, int port, @Nullable SSLContext tls, TransportThreads threads, Receiver receiver)
+    PeerSockets(
+            InetAddress host,
+            int port,
+            @Nullable SSLContext tls,
+            @Nullable SecretProof secret,
+            TransportThreads threads,
+            Receiver receiver)
             throws IOException {
-        this(host, port, tls, threads, receiver, System::nanoTime);
+        this(host, port, tls, secret, threads, receiver, System::nanoTime);
     }
 
     /** @param clock nanoseconds, by which connections get old */
@@ -149,10 +158,12 @@ final class PeerSockets {
             InetAddress host,
             int port,
             @Nullable SSLContext tls,
+            @Nullable SecretProof secret,
             TransportThreads threads,
             Receiver receiver,
             LongSupplier clock)
             throws IOException {
+        this.secret = secret;
         this.tls = tls;
         this.threads = threads;
         this.receiver = receiver;
@@ -630,6 +641,12 @@ final class PeerSockets {
             }
             in = new DataInputStream(new BufferedInputStream(watched(used.getInputStream())));
             out = used.getOutputStream();
+            SSLSession session = used instanceof SSLSocket secured ? secured.getSession() : null;
+            if (secret != null && asClient) {
+                secret.dial(in, out, session);
+            } else if (secret != null) {
+                secret.accept(in, out, session);
+            }
         }
 
         private InputStream watched(InputStream source) {
@@ -670,6 +687,10 @@ final class PeerSockets {
             DataInputStream greeting = in();
             byte[] cookie = new byte[COOKIE.length];
             greeting.readFully(cookie);
+            if (Arrays.equals(cookie, SecretProof.COOKIE)) {
+                throw new IOException(
+                        "it has a shared secret, and this member has none; give all members one, or none");
+            }
             short version = greeting.readShort();
             if (!Arrays.equals(cookie, COOKIE) || !WireParser.isReadable(version)) {
                 throw new IOException("it does not greet as members do");

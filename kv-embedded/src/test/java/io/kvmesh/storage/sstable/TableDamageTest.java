@@ -158,7 +158,7 @@ class TableDamageTest {
                 .contains("newer library");
     }
 
-    private static byte[] block(Compression compression, NavigableMap<Key, Cell> content) {
+    static byte[] block(Compression compression, NavigableMap<Key, Cell> content) {
         BlockBuilder builder = new BlockBuilder();
         RecordView view = new RecordView();
         content.forEach((key, cell) -> builder.add(view.show(key, cell), 1));

@@ -41,7 +41,7 @@ final class PeerSocketsTest implements PeerSockets.Receiver {
     void listen() throws IOException {
         peer = new ServerSocket(0, 1, LOOPBACK);
         told = new IpAddress(LOOPBACK, peer.getLocalPort());
-        sockets = new PeerSockets(LOOPBACK, 0, null, threads, this, clock::get);
+        sockets = new PeerSockets(LOOPBACK, 0, null, null, threads, this, clock::get);
         sockets.start(sockets.address());
     }
 

@@ -1,0 +1,21 @@
+package io.kvmesh.api;
+
+import java.time.Instant;
+
+/**
+ * A limit of {@link AlertLimits} that is exceeded. Immutable.
+ *
+ * @param text what is measured, and what to do
+ * @param since when the alert began
+ */
+public record Alert(Kind kind, String text, Instant since) {
+    /** What an alert is about. */
+    public enum Kind {
+        HIGH_LATENCY,
+        DISK_FULL,
+        MEMBER_UNREACHABLE,
+        COMPACTION_BEHIND,
+        /** More hints wait than half a minute ago, and then more than a minute ago. */
+        HINTS_GROWING
+    }
+}

@@ -1,0 +1,527 @@
+package io.kvmesh.codec;
+
+import com.esotericsoftware.kryo.kryo5.objenesis.strategy.StdInstantiatorStrategy;
+import io.kvmesh.api.CodecException;
+import java.lang.reflect.Array;
+import java.lang.reflect.Type;
+import java.math.BigDecimal;
+import java.math.BigInteger;
+import java.net.URI;
+import java.time.DateTimeException;
+import java.time.Duration;
+import java.time.Instant;
+import java.time.LocalDate;
+import java.time.LocalDateTime;
+import java.time.LocalTime;
+import java.time.OffsetDateTime;
+import java.time.OffsetTime;
+import java.time.Period;
+import java.time.Year;
+import java.time.YearMonth;
+import java.time.ZoneId;
+import java.time.ZoneOffset;
+import java.time.ZonedDateTime;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Base64;
+import java.util.Collection;
+import java.util.Currency;
+import java.util.Date;
+import java.util.EnumSet;
+import java.util.IllformedLocaleException;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
+import java.util.LinkedList;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.UUID;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BiConsumer;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Turns keys and values into plain data and back. Immutable, safe for any thread. Plain data is what JSON can say:
+ * null, booleans, numbers, texts, lists, and maps by texts. docs/http.md has the form of each type.
+ *
+ * <p>Only registered classes are ever made, whatever the data names.
+ */
+public final class PlainValues {
+    private static final String TYPE = "@type";
+    private static final String VALUE = "@value";
+
+    /** A value that refers to itself ends here. */
+    private static final int DEPTH_MAX = 100;
+
+    /** Objects that share parts are written out in full, which can double the data with each level. */
+    private static final int PARTS_MAX = 10_000_000;
+
+    /** The time to read a number grows with the square of its digits. */
+    private static final int DIGITS_MAX = 10_000;
+
+    private final ObjectTypes types;
+
+    PlainValues(ObjectTypes types) {
+        this.types = types;
+    }
+
+    /**
+     * What a type looks like as plain data.
+     *
+     * @param type its name, as {@link #typeNamed} takes it
+     * @param kind string, integer, number, boolean, or json for lists and maps
+     * @param fields the kinds of the fields if all values are of one registered class; else empty
+     */
+    public record Shape(String type, String kind, Map<String, String> fields) {}
+
+    public Shape shapeOf(Type type) {
+        Class<?> raw = DeclaredType.of(type).type();
+        ObjectType object = types.of(raw);
+        Map<String, String> fields = new LinkedHashMap<>();
+        if (object != null
+                && types.all().stream()
+                                .filter(other -> raw.isAssignableFrom(other.type()))
+                                .count()
+                        == 1) {
+            object.fields()
+                    .forEach(field ->
+                            fields.put(field.name(), kindOf(field.declared().type())));
+        }
+        ScalarForms.ScalarForm<?> scalar = ScalarForms.of(raw);
+        return new Shape(scalar == null ? type.getTypeName() : scalar.name(), kindOf(raw), fields);
+    }
+
+    private static String kindOf(Class<?> declared) {
+        Class<?> type = KeyCodecs.boxed(declared);
+        if (List.of(Byte.class, Short.class, Integer.class, Long.class, BigInteger.class)
+                .contains(type)) {
+            return "integer";
+        }
+        if (Number.class.isAssignableFrom(type) && ScalarForms.has(type)) {
+            return "number";
+        }
+        if (type == Boolean.class) {
+            return "boolean";
+        }
+        return isText(type) ? "string" : "json";
+    }
+
+    /** Whether a text can stand for each value of a class. */
+    private static boolean isText(Class<?> type) {
+        return type.isEnum() || type == byte[].class || (ScalarForms.has(type) && !type.isArray());
+    }
+
+    /** The scalar of a name such as {@code long}, or the registered class of a name; null if there is none. */
+    public @Nullable Class<?> typeNamed(String name) {
+        for (int code : ScalarForms.codes()) {
+            ScalarForms.ScalarForm<?> form = Objects.requireNonNull(ScalarForms.ofCode(code));
+            if (form.name().equals(name)) {
+                return form.type();
+            }
+        }
+        return types.all().stream()
+                .<Class<?>>map(ObjectType::type)
+                .filter(type -> types.namesOf(type).contains(name))
+                .findFirst()
+                .orElse(null);
+    }
+
+    /** The class whose codec has this name; null if only the application can tell. */
+    public @Nullable Class<?> typeOfCodec(String codec) {
+        Matcher name = Pattern.compile("object\\.1\\((.*)\\)|(.*)\\.1").matcher(codec);
+        Class<?> type = name.matches() ? typeNamed(name.group(name.group(1) == null ? 2 : 1)) : null;
+        return type == null || type.getTypeParameters().length > 0 ? null : type;
+    }
+
+    /**
+     * The plain data of a key or value.
+     *
+     * @throws CodecException if the value refers to itself, or is too large when it is written out
+     */
+    public @Nullable Object toPlain(@Nullable Object value, Type declared) {
+        return new Writing().write(value, DeclaredType.of(declared), 0);
+    }
+
+    /**
+     * The key or value that plain data stands for.
+     *
+     * @param what how messages call the whole
+     * @throws IllegalArgumentException naming the part that does not fit
+     */
+    public Object fromPlain(@Nullable Object plain, Type declared, String what) {
+        if (plain == null && DeclaredType.of(declared).type() != Optional.class) {
+            throw new IllegalArgumentException(what + " is missing");
+        }
+        try {
+            return Objects.requireNonNull(read(plain, DeclaredType.of(declared)));
+        } catch (RuntimeException e) {
+            throw new IllegalArgumentException(what + CodecFault.describe(e), e);
+        }
+    }
+
+    /** One conversion to plain data. Confined to one thread. */
+    private final class Writing {
+        private int parts;
+
+        @Nullable
+        Object write(@Nullable Object value, DeclaredType declared, int depth) {
+            if (depth > DEPTH_MAX || ++parts > PARTS_MAX) {
+                throw new CodecException("a value that refers to itself, has more than " + DEPTH_MAX
+                        + " levels, or more than " + PARTS_MAX + " parts has no form as JSON");
+            }
+            if (value == null) {
+                return null;
+            }
+            if (value instanceof Optional<?> optional) {
+                return write(optional.orElse(null), declared.argument(0), depth + 1);
+            }
+            if (value instanceof Collection<?> collection) {
+                List<@Nullable Object> elements = new ArrayList<>();
+                collection.forEach(element -> elements.add(write(element, declared.argument(0), depth + 1)));
+                return value instanceof Set<?> && !Set.class.isAssignableFrom(declared.type())
+                        ? tagged("set", elements)
+                        : elements;
+            }
+            if (value instanceof Map<?, ?> map) {
+                return writeMap(map, declared, depth);
+            }
+            if (value.getClass().isArray() && !(value instanceof byte[])) {
+                List<@Nullable Object> elements = new ArrayList<>();
+                for (int i = 0; i < Array.getLength(value); i++) {
+                    elements.add(write(Array.get(value, i), declared.argument(0), depth + 1));
+                }
+                return elements;
+            }
+            Class<?> type = value instanceof Enum<?> constant
+                    ? constant.getDeclaringClass()
+                    : value instanceof ZoneId ? ZoneId.class : value.getClass();
+            return isText(type) ? writeScalar(value, type, declared) : writeObject(value, declared, depth);
+        }
+
+        private Object writeScalar(Object value, Class<?> type, DeclaredType declared) {
+            Object plain = plainScalar(value);
+            boolean isEvident =
+                    type == String.class || type == Boolean.class || type == Long.class || plain instanceof Double;
+            if (isEvident || isText(KeyCodecs.boxed(declared.type()))) {
+                return plain;
+            }
+            ScalarForms.ScalarForm<?> form = ScalarForms.of(type);
+            return tagged(form == null ? type.getName() : form.name(), plain);
+        }
+
+        private Object writeMap(Map<?, ?> map, DeclaredType declared, int depth) {
+            boolean isDeclared = Map.class.isAssignableFrom(declared.type());
+            boolean hasTextKeys = map.keySet().stream()
+                    .allMatch(key -> key != null
+                            && !key.equals(TYPE)
+                            && (key instanceof String
+                                    || isText(declared.argument(0).type())));
+            Map<String, @Nullable Object> byText = new LinkedHashMap<>();
+            List<Object> pairs = new ArrayList<>();
+            map.forEach((key, value) -> {
+                Object plainKey = write(key, declared.argument(0), depth + 1);
+                Object plainValue = write(value, declared.argument(1), depth + 1);
+                if (hasTextKeys) {
+                    byText.put(String.valueOf(plainKey), plainValue);
+                } else {
+                    pairs.add(Arrays.asList(plainKey, plainValue));
+                }
+            });
+            return hasTextKeys ? byText : isDeclared ? pairs : tagged("map", pairs);
+        }
+
+        private Object writeObject(Object value, DeclaredType declared, int depth) {
+            Map<String, @Nullable Object> fields = new LinkedHashMap<>();
+            if (value.getClass() != declared.type()) {
+                fields.put(TYPE, value.getClass().getName());
+            }
+            for (ObjectField field : objectType(value.getClass()).fields()) {
+                fields.put(field.name(), write(Handles.get(field.getter(), value), field.declared(), depth + 1));
+            }
+            return fields;
+        }
+    }
+
+    private static Map<String, Object> tagged(String type, Object value) {
+        return new TreeMap<>(Map.of(TYPE, type, VALUE, value));
+    }
+
+    @SuppressWarnings("JavaUtilDate") // Users still have such dates.
+    private static Object plainScalar(Object value) {
+        if (value instanceof Double || value instanceof Float) {
+            return Double.isFinite(((Number) value).doubleValue()) ? value : value.toString();
+        }
+        if (value instanceof Number || value instanceof Boolean) {
+            return value;
+        }
+        if (value instanceof byte[] bytes) {
+            return Base64.getEncoder().encodeToString(bytes);
+        }
+        if (value instanceof Date date) {
+            return Instant.ofEpochMilli(date.getTime()).toString();
+        }
+        if (value instanceof Enum<?> constant) {
+            return constant.name();
+        }
+        return value instanceof Locale locale ? locale.toLanguageTag() : value.toString();
+    }
+
+    /** The records of keys need no registration. */
+    private ObjectType objectType(Class<?> type) {
+        ObjectType known = types.of(type);
+        if (known == null && !type.isRecord()) {
+            throw new CodecFault("must be an object with \"" + TYPE + "\", the name of a registered class that is a "
+                    + type.getName());
+        }
+        return known == null ? new ObjectType(type) : known;
+    }
+
+    private @Nullable Object read(@Nullable Object plain, DeclaredType declared) {
+        Class<?> type = KeyCodecs.boxed(declared.type());
+        if (type == Optional.class) {
+            return Optional.ofNullable(read(plain, declared.argument(0)));
+        }
+        if (plain == null) {
+            if (declared.type().isPrimitive()) {
+                throw new CodecFault("must be a " + declared.type() + ", not null");
+            }
+            return null;
+        }
+        Object value;
+        if (plain instanceof Map<?, ?> map && map.get(TYPE) instanceof String name) {
+            value = readTagged(map, name, declared);
+        } else if (isText(type)) {
+            value = readScalar(plain, type);
+        } else if (type.isArray()) {
+            List<@Nullable Object> elements = readElements(plain, declared.argument(0));
+            Object array = Array.newInstance(
+                    type == Object[].class ? declared.argument(0).type() : type.getComponentType(), elements.size());
+            IntStream.range(0, elements.size()).forEach(i -> Array.set(array, i, elements.get(i)));
+            value = array;
+        } else if (Map.class.isAssignableFrom(type) || (BuiltIns.isOpen(type) && plain instanceof Map<?, ?>)) {
+            value = readMap(plain, declared);
+        } else if (BuiltIns.isContainer(type) || (BuiltIns.isOpen(type) && plain instanceof List<?>)) {
+            value = collectionOf(readElements(plain, declared.argument(0)), declared);
+        } else if (BuiltIns.isOpen(type)) {
+            value = plain instanceof BigDecimal decimal ? (Object) decimal.doubleValue() : plain;
+        } else {
+            value = readObject(plain, objectType(type));
+        }
+        if (!type.isInstance(value)) {
+            throw new CodecFault("must be a " + type.getName() + ", not a "
+                    + value.getClass().getName());
+        }
+        return value;
+    }
+
+    private Object readTagged(Map<?, ?> plain, String name, DeclaredType declared) {
+        if (name.equals("set")) {
+            return new LinkedHashSet<>(readElements(plain.get(VALUE), declared.argument(0)));
+        }
+        if (name.equals("map")) {
+            return readMap(plain.get(VALUE), DeclaredType.ANY);
+        }
+        Class<?> type = typeNamed(name);
+        if (type == null || type.isArray() != (type == byte[].class)) {
+            throw new CodecFault("\"" + TYPE + "\" is " + shown(name) + ", which is no registered class");
+        }
+        return isText(type) ? readScalar(plain.get(VALUE), type) : readObject(plain, objectType(type));
+    }
+
+    private List<@Nullable Object> readElements(@Nullable Object plain, DeclaredType element) {
+        if (!(plain instanceof List<?> list)) {
+            throw new CodecFault("must be a list, not " + shown(plain));
+        }
+        List<@Nullable Object> elements = new ArrayList<>();
+        list.forEach(each -> elements.add(readPart("[" + elements.size() + "]", each, element)));
+        return elements;
+    }
+
+    private @Nullable Object readPart(String step, @Nullable Object plain, DeclaredType declared) {
+        try {
+            return read(plain, declared);
+        } catch (RuntimeException e) {
+            throw CodecFault.within(step, e);
+        }
+    }
+
+    @SuppressWarnings({"JdkObsolete", "unchecked", "rawtypes"}) // The class is the one that the user has declared.
+    private static Object collectionOf(List<@Nullable Object> elements, DeclaredType declared) {
+        Class<?> type = declared.type();
+        if (type.isAssignableFrom(ArrayList.class)) {
+            return elements;
+        }
+        Collection<@Nullable Object> collection;
+        if (type == EnumSet.class) {
+            Class<?> element = !elements.isEmpty() && elements.get(0) instanceof Enum<?> first
+                    ? first.getDeclaringClass()
+                    : declared.argument(0).type();
+            if (!element.isEnum()) {
+                throw new CodecFault("the declaration does not tell of which enum this set is");
+            }
+            collection = EnumSet.noneOf((Class) element);
+        } else if (Set.class.isAssignableFrom(type)) {
+            collection = type.isAssignableFrom(LinkedHashSet.class) ? new LinkedHashSet<>() : new TreeSet<>();
+        } else {
+            collection = type == ArrayDeque.class ? new ArrayDeque<>() : new LinkedList<>();
+        }
+        collection.addAll(elements);
+        return collection;
+    }
+
+    private Object readMap(@Nullable Object plain, DeclaredType declared) {
+        Class<?> type = declared.type();
+        Map<@Nullable Object, @Nullable Object> map = type.isAssignableFrom(LinkedHashMap.class)
+                ? new LinkedHashMap<>()
+                : SortedMap.class.isAssignableFrom(type) ? new TreeMap<>() : new ConcurrentHashMap<>();
+        BiConsumer<@Nullable Object, @Nullable Object> put = (key, value) -> {
+            String step = "[" + shown(key) + "]";
+            map.put(readPart(step, key, declared.argument(0)), readPart(step, value, declared.argument(1)));
+        };
+        if (plain instanceof Map<?, ?> byText) {
+            byText.forEach(put);
+        } else if (plain instanceof List<?> pairs
+                && pairs.stream().allMatch(pair -> pair instanceof List<?> two && two.size() == 2)) {
+            pairs.forEach(pair -> put.accept(((List<?>) pair).get(0), ((List<?>) pair).get(1)));
+        } else {
+            throw new CodecFault("must be an object, or a list of [key, value], not " + shown(plain));
+        }
+        return map;
+    }
+
+    private Object readObject(Object plain, ObjectType type) {
+        List<String> names = type.fields().stream().map(ObjectField::name).toList();
+        if (!(plain instanceof Map<?, ?> given)) {
+            throw new CodecFault("must be an object with the fields " + names + ", not " + shown(plain));
+        }
+        for (Object name : given.keySet()) {
+            if (!name.equals(TYPE) && !names.contains(name)) {
+                throw new CodecFault("there is no field " + shown(name) + "; the fields are " + names);
+            }
+        }
+        @Nullable
+        Object[] values = type.fields().stream()
+                .map(field -> readPart("." + field.name(), given.get(field.name()), field.declared()))
+                .toArray();
+        if (type.isRecord()) {
+            return type.newRecord(values);
+        }
+        Object made = Objects.requireNonNullElseGet(
+                type.newObject(),
+                () -> new StdInstantiatorStrategy()
+                        .newInstantiatorOf(type.type())
+                        .newInstance());
+        for (int i = 0; i < values.length; i++) {
+            Handles.set(Objects.requireNonNull(type.fields().get(i).setter()), made, values[i]);
+        }
+        return made;
+    }
+
+    /** Numbers and booleans may come as texts, as they do in a path and as keys of an object. */
+    private static Object readScalar(@Nullable Object plain, Class<?> type) {
+        ScalarForms.ScalarForm<?> form = ScalarForms.of(type);
+        String name = form == null ? "enum" : form.name();
+        String kind = kindOf(type);
+        boolean fits = plain instanceof String text
+                ? kind.equals("string") || text.length() <= DIGITS_MAX
+                : plain instanceof Number
+                        ? Number.class.isAssignableFrom(type)
+                        : plain instanceof Boolean && type == Boolean.class;
+        Object value;
+        try {
+            value = fits ? parse(name, String.valueOf(plain), type) : null;
+        } catch (IllegalArgumentException | ArithmeticException | DateTimeException | IllformedLocaleException e) {
+            value = null;
+        }
+        if (value == null) {
+            throw new CodecFault("must be " + wanted(name, type) + ", not " + shown(plain));
+        }
+        return value;
+    }
+
+    @SuppressWarnings("JavaUtilDate") // Users still have such dates.
+    private static @Nullable Object parse(String name, String text, Class<?> type) {
+        return switch (name) {
+            case "string" -> text;
+            case "bytes" -> Base64.getDecoder().decode(text);
+            case "boolean" -> (text.equals("true") || text.equals("false")) ? Boolean.valueOf(text) : null;
+            case "char" -> text.length() == 1 ? (Object) text.charAt(0) : null;
+            case "byte" -> new BigDecimal(text).byteValueExact();
+            case "short" -> new BigDecimal(text).shortValueExact();
+            case "int" -> new BigDecimal(text).intValueExact();
+            case "long" -> new BigDecimal(text).longValueExact();
+            case "float" -> inRange(Float.valueOf(text), text);
+            case "double" -> inRange(Double.valueOf(text), text);
+            case "biginteger" -> new BigInteger(text);
+            case "bigdecimal" -> new BigDecimal(text);
+            case "uuid" -> text.length() == 36 ? UUID.fromString(text) : null;
+            case "uri" -> URI.create(text);
+            case "locale" -> new Locale.Builder().setLanguageTag(text).build();
+            case "currency" -> Currency.getInstance(text);
+            case "instant" -> Instant.parse(text);
+            case "date" -> Date.from(Instant.parse(text));
+            case "localdate" -> LocalDate.parse(text);
+            case "localtime" -> LocalTime.parse(text);
+            case "localdatetime" -> LocalDateTime.parse(text);
+            case "offsettime" -> OffsetTime.parse(text);
+            case "offsetdatetime" -> OffsetDateTime.parse(text);
+            case "zoneddatetime" -> ZonedDateTime.parse(text);
+            case "duration" -> Duration.parse(text);
+            case "period" -> Period.parse(text);
+            case "year" -> Year.of(Integer.parseInt(text));
+            case "yearmonth" -> YearMonth.parse(text);
+            case "zoneoffset" -> ZoneOffset.of(text);
+            case "zoneid" -> ZoneId.of(text);
+            default ->
+                Stream.of(type.getEnumConstants())
+                        .filter(constant -> ((Enum<?>) constant).name().equals(text))
+                        .findFirst()
+                        .orElse(null);
+        };
+    }
+
+    /** Null for digits that became infinite, and for Java's own spellings such as {@code 1d}. */
+    private static @Nullable Number inRange(Number parsed, String text) {
+        boolean isNamed = List.of("NaN", "Infinity", "-Infinity").contains(text);
+        return isNamed || (Double.isFinite(parsed.doubleValue()) && text.matches("[-+.0-9eE]+")) ? parsed : null;
+    }
+
+    private static String wanted(String name, Class<?> type) {
+        return switch (name) {
+            case "enum" ->
+                "one of "
+                        + Stream.of(type.getEnumConstants())
+                                .map(PlainValues::plainScalar)
+                                .toList();
+            case "bytes" -> "a text in base64";
+            case "string" -> "a text";
+            case "boolean" -> "true or false";
+            case "byte", "short", "int", "long" -> "a whole number in the range of " + name;
+            default ->
+                "a " + type.getSimpleName()
+                        + (type.getPackageName().equals("java.time") || type == Date.class
+                                ? " as ISO 8601 writes it"
+                                : "");
+        };
+    }
+
+    private static String shown(@Nullable Object plain) {
+        if (plain instanceof Map<?, ?> || plain instanceof List<?>) {
+            return plain instanceof List<?> ? "a list" : "an object";
+        }
+        String text = String.valueOf(plain);
+        String cut = text.length() > 60 ? text.substring(0, 60) + "..." : text;
+        return plain instanceof String ? "'" + cut + "'" : cut;
+    }
+}

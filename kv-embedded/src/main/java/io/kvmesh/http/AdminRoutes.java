@@ -1,0 +1,311 @@
+package io.kvmesh.http;
+
+import io.kvmesh.api.Admin;
+import io.kvmesh.api.Health;
+import io.kvmesh.api.HotKey;
+import io.kvmesh.api.HttpRole;
+import io.kvmesh.api.KvConfig;
+import io.kvmesh.api.MemberInfo;
+import io.kvmesh.api.MemberStanding;
+import io.kvmesh.api.MemberState;
+import io.kvmesh.api.RepairResult;
+import io.kvmesh.api.RingInfo;
+import io.kvmesh.api.StoreException;
+import io.kvmesh.api.StreamInfo;
+import io.kvmesh.http.Tasks.Task;
+import io.kvmesh.map.PlainMap;
+import io.kvmesh.metrics.MetricList;
+import io.kvmesh.node.MeshFigures;
+import io.kvmesh.node.Node;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import java.util.function.Supplier;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+
+/** The paths by which operators look at a member and act on it. Safe for any thread. */
+final class AdminRoutes {
+    private static final String BASE = "/api/v1/admin/";
+
+    private final Node node;
+    private final Admin admin;
+    private final KvConfig config;
+    private final EntryRoutes entries;
+    private final Tasks tasks;
+    private final Instant opened = Instant.now();
+
+    AdminRoutes(Node node, KvConfig config, EntryRoutes entries, Tasks tasks) {
+        this.node = node;
+        this.admin = node.admin();
+        this.config = config;
+        this.entries = entries;
+        this.tasks = tasks;
+    }
+
+    List<Route> routes() {
+        return List.of(
+                Route.get("/metrics", this::metrics),
+                Route.get("/health", request -> request.answer(200, health())),
+                view("status", this::status),
+                view("ring", () -> Json.object("ring", admin.ring(), "members", members(), "streams", admin.streams())),
+                view("info", this::info),
+                view("hints", admin::hints),
+                view("history", () -> Json.object("points", node.monitor().history())),
+                view("snapshots", () -> Json.object("snapshots", admin.snapshots())),
+                view(
+                        "tasks",
+                        () -> Json.object(
+                                "tasks", tasks.all().stream().map(Task::fields).toList())),
+                Route.get(
+                        BASE + "tasks/{id}",
+                        request -> request.answer(
+                                200, tasks.find(request.required("id")).fields())),
+                Route.get(BASE + "explain", this::explain, "map", "key"),
+                act("repair", this::repair, "map", "partition"),
+                act("compact", this::compact, "map"),
+                act("decommission", this::decommission),
+                act("remove", this::remove, "member"),
+                act("replace", this::replace, "member", "successor"),
+                act("snapshots", this::snapshot, "name"),
+                act("backups", this::backup, "repository"),
+                new Route("DELETE", BASE + "snapshots/{name}", HttpRole.ADMIN, List.of(), this::deleteSnapshot));
+    }
+
+    private static Route view(String name, Supplier<Object> value) {
+        return Route.get(BASE + name, request -> request.answer(200, value.get()));
+    }
+
+    /** @param begin checks what can be refused at once, and returns the work */
+    private Route act(String name, Function<Fields, Function<Task, @Nullable Object>> begin, String... fields) {
+        return new Route("POST", BASE + name, HttpRole.ADMIN, List.of(), request -> {
+            Fields body = request.fields(fields);
+            return tasks.start(request, name.replaceFirst("s$", ""), () -> begin.apply(body));
+        });
+    }
+
+    private Answer metrics(Request request) {
+        byte[] text = MetricList.prometheusText(admin.metrics()).getBytes(StandardCharsets.UTF_8);
+        return new Answer(200, "text/plain; version=0.0.4; charset=utf-8", text, List.of());
+    }
+
+    private Map<String, @Nullable Object> health() {
+        Health health = admin.health();
+        return Json.object(
+                "status",
+                health.status(),
+                "problems",
+                health.problems(),
+                "alerts",
+                admin.alerts(),
+                "safe",
+                admin.isSafe());
+    }
+
+    private Object status() {
+        return Json.object(
+                "cluster", config.cluster(),
+                "member", admin.nodeId(),
+                "health", health(),
+                "ring", admin.ring(),
+                "members", members(),
+                "streams", admin.streams(),
+                "hot_keys", hotKeys());
+    }
+
+    private List<Map<String, @Nullable Object>> members() {
+        Map<String, MeshFigures.Report> reports = node.figures().gather();
+        List<Map<String, @Nullable Object>> members = new ArrayList<>();
+        for (MemberInfo member : admin.members()) {
+            Map<String, @Nullable Object> fields = Json.fieldsOf(member);
+            fields.putAll(Json.fieldsOf(reports.getOrDefault(member.id(), new MeshFigures.Report(0, 0, null))));
+            members.add(fields);
+        }
+        return members;
+    }
+
+    private List<Object> hotKeys() {
+        List<Object> keys = new ArrayList<>();
+        for (HotKey hot : admin.hotKeys()) {
+            PlainMap<?, ?> map = node.plainMap(hot.map());
+            if (map != null) {
+                keys.add(Json.object("map", hot.map(), "key", map.plainKey(hot.key()), "calls", hot.calls()));
+            }
+        }
+        return keys;
+    }
+
+    private Object info() {
+        return Json.object(
+                "cluster", config.cluster(),
+                "member", admin.nodeId(),
+                "data_center", config.dataCenter(),
+                "rack", config.rack(),
+                "directory", config.directory().toAbsolutePath().toString(),
+                "opened", opened,
+                "java", Runtime.version().toString(),
+                "storage", admin.storage(),
+                "repair", admin.repair(),
+                "traffic", admin.traffic());
+    }
+
+    private Answer explain(Request request) {
+        PlainMap<?, ?> map = entries.mapOf(request);
+        Object key = map.typedKey(entries.plainKey(map, request.required("key")));
+        Map<String, @Nullable Object> fields = Json.object("map", map.name(), "key", map.plainKey(key));
+        fields.putAll(Json.fieldsOf(admin.explain(map.name(), key)));
+        return request.answer(200, fields);
+    }
+
+    private Function<Task, @Nullable Object> repair(Fields body) {
+        String map = body.text("map");
+        Long partition = body.number("partition");
+        if (partition != null && (map == null || partition != partition.intValue())) {
+            throw HttpFailure.bad("partition " + partition + " needs a map, and must be below " + config.partitions());
+        }
+        CompletableFuture<RepairResult> repair = map == null
+                ? admin.startRepair()
+                : partition == null ? admin.startRepair(map) : admin.startRepair(map, partition.intValue());
+        return task -> {
+            task.tell(() -> admin.repair().waiting() + " partitions to go");
+            return repair.join();
+        };
+    }
+
+    private Function<Task, @Nullable Object> compact(Fields body) {
+        String only = body.text("map");
+        List<String> stored = node.storedMapNames();
+        if (only != null && !stored.contains(only)) {
+            throw new HttpFailure(404, "no_such_map", "this member stores no map '" + only + "'; it stores " + stored);
+        }
+        return task -> {
+            admin.flush();
+            long beforeBytes = admin.storage().disk().sstableBytes();
+            List<String> maps = only == null ? stored : List.of(only);
+            for (String map : maps) {
+                task.tell(() -> "merging map '" + map + "', " + (maps.indexOf(map) + 1) + " of " + maps.size());
+                admin.compact(map);
+            }
+            return Json.object(
+                    "table_bytes_before",
+                    beforeBytes,
+                    "table_bytes",
+                    admin.storage().disk().sstableBytes());
+        };
+    }
+
+    private Function<Task, @Nullable Object> decommission(Fields body) {
+        boolean hasHeir = admin.members().stream().anyMatch(member -> !member.local() && member.tokens() > 0);
+        if (!hasHeir) {
+            throw new StoreException("no other member could take over what this one holds");
+        }
+        admin.leave();
+        return task -> awaitOut(task, admin.nodeId());
+    }
+
+    private Function<Task, @Nullable Object> remove(Fields body) {
+        String member = body.requiredText("member");
+        admin.removeMember(member);
+        return task -> awaitOut(task, member);
+    }
+
+    /** The dead member goes only once its successor is in the ring, so the ring never has fewer seats than before. */
+    private Function<Task, @Nullable Object> replace(Fields body) {
+        MemberInfo dead = member(body.requiredText("member"));
+        String successor = member(body.requiredText("successor")).id();
+        if (dead.state() == MemberState.ALIVE || dead.standing() == MemberStanding.NONE) {
+            throw HttpFailure.bad("member " + dead.id()
+                    + " must have a place in the ring and be down; one that is alive is decommissioned");
+        }
+        return task -> {
+            task.tell(this::ringProgress);
+            task.await(() -> {
+                MemberInfo present = member(successor);
+                if (present.state() != MemberState.ALIVE) {
+                    throw new StoreException(
+                            "the successor " + successor + " is " + present.state() + "; nothing was removed");
+                }
+                return present.standing() == MemberStanding.MEMBER
+                        && admin.ring().phase() == RingInfo.Phase.STEADY;
+            });
+            if (!member(successor).dataCenter().equals(dead.dataCenter())) {
+                throw new StoreException(
+                        "the successor must be in data centre " + dead.dataCenter() + "; nothing was removed");
+            }
+            admin.removeMember(dead.id());
+            return awaitOut(task, dead.id());
+        };
+    }
+
+    private MemberInfo member(String id) {
+        List<MemberInfo> members = admin.members();
+        return members.stream()
+                .filter(member -> member.id().equals(id))
+                .findFirst()
+                .orElseThrow(() -> HttpFailure.bad("there is no member '" + id + "'; the members are "
+                        + members.stream().map(MemberInfo::id).toList()));
+    }
+
+    private Object awaitOut(Task task, String id) {
+        task.tell(this::ringProgress);
+        task.await(() -> {
+            Optional<MemberInfo> seated = admin.members().stream()
+                    .filter(member -> member.id().equals(id) && member.standing() != MemberStanding.NONE)
+                    .findAny();
+            if (seated.filter(member -> !member.local()
+                            && member.state() == MemberState.ALIVE
+                            && member.standing() == MemberStanding.MEMBER)
+                    .isPresent()) {
+                throw new StoreException("member " + id + " has come back, and keeps its place");
+            }
+            return seated.isEmpty();
+        });
+        return Json.object("member", id);
+    }
+
+    private String ringProgress() {
+        List<StreamInfo> streams = admin.streams();
+        return streams.isEmpty()
+                ? "the members agree on the next state of the ring; health: " + admin.health()
+                : streams.stream().map(StreamInfo::toString).collect(Collectors.joining("; "));
+    }
+
+    private Function<Task, @Nullable Object> snapshot(Fields body) {
+        String name = body.requiredText("name");
+        return task -> {
+            task.tell(() -> "flushing memtables and linking tables");
+            return Json.object(
+                    "name",
+                    name,
+                    "directory",
+                    admin.snapshot(name).toAbsolutePath().toString());
+        };
+    }
+
+    private Answer deleteSnapshot(Request request) {
+        String name = request.required("name");
+        if (!admin.snapshots().contains(name)) {
+            throw new HttpFailure(
+                    404, "no_such_snapshot", "there is no snapshot '" + name + "'; there are " + admin.snapshots());
+        }
+        admin.deleteSnapshot(name);
+        return request.answer(200, Json.object("status", "ok"));
+    }
+
+    private Function<Task, @Nullable Object> backup(Fields body) {
+        Path repository = Path.of(body.requiredText("repository"));
+        if (!repository.isAbsolute()) {
+            throw HttpFailure.bad("repository '" + repository + "' must be an absolute path on the member's machine");
+        }
+        return task -> {
+            task.tell(() -> "copying the tables that the repository lacks");
+            return admin.backup(repository);
+        };
+    }
+}

@@ -1,0 +1,23 @@
+package io.kvmesh.http;
+
+import java.io.InputStream;
+import java.io.OutputStream;
+import java.net.InetAddress;
+
+/** The other end of one connection, as the one thread sees it that serves it. */
+interface Client {
+    InputStream in();
+
+    OutputStream out();
+
+    InetAddress address();
+
+    /** From now on the client is waited for: it is cut off if this is not called again in time. */
+    void await();
+
+    /** From now on the client waits for the store. */
+    void stopAwaiting();
+
+    /** Takes so much more memory for the present request; false if there is none. */
+    boolean reserve(long bytes);
+}

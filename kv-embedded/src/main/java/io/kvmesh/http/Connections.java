@@ -1,0 +1,490 @@
+package io.kvmesh.http;
+
+import io.kvmesh.api.HttpConfig;
+import io.kvmesh.api.HttpLimits;
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.OutputStream;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.Socket;
+import java.net.SocketTimeoutException;
+import java.net.StandardSocketOptions;
+import java.nio.channels.SelectionKey;
+import java.nio.channels.Selector;
+import java.nio.channels.ServerSocketChannel;
+import java.nio.channels.SocketChannel;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Queue;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.Function;
+import javax.net.ssl.SSLContext;
+import javax.net.ssl.SSLSocket;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The sockets of the HTTP port, and what their clients may take. Safe for any thread.
+ *
+ * <ol>
+ *   <li>One thread accepts, and watches the connections that are idle. These take no thread and no buffer.
+ *   <li>A connection with bytes gets a thread, which reads and writes by blocking calls. It keeps the thread while its
+ *       requests follow each other closely and nobody else waits for one.
+ *   <li>A client that is waited for longer than the timeout is cut off.
+ *   <li>When threads, memory or connections run out, the client goes that has kept the server waiting longest. So slow
+ *       clients displace each other, and not those that are quick.
+ * </ol>
+ */
+final class Connections implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(Connections.class);
+
+    /** How long a thread waits for the next request before its connection counts as idle. */
+    private static final int LINGER_MILLIS = 50;
+
+    /** A client that is waited for so long may be displaced. */
+    private static final long STALL_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+
+    private static final long LOOK_MILLIS = 25;
+
+    /** So much time between two looks means that nobody was served, or that the watching thread stood still. */
+    private static final long PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(4 * LOOK_MILLIS);
+
+    private static final long NOT_AWAITED = Long.MIN_VALUE;
+
+    /** What a request may take without asking. The number of threads bounds the sum. */
+    private static final long FREE_BYTES = 256 << 10;
+
+    private static final int BACKLOG = 1_024;
+
+    private final HttpLimits limits;
+    private final @Nullable SSLContext tls;
+    private final Json json;
+    private final Function<Request, Answer> handler;
+    private final ServerSocketChannel listening;
+    private final InetSocketAddress address;
+    private final Selector selector;
+    private final ExecutorService threads;
+    private final Set<Connection> open = ConcurrentHashMap.newKeySet();
+    private final Set<Connection> served = ConcurrentHashMap.newKeySet();
+    private final Queue<Connection> becameIdle = new ConcurrentLinkedQueue<>();
+
+    /** Those that wait for a thread. Changed under the monitor, as the next two are. */
+    private final Queue<Connection> ready = new ConcurrentLinkedQueue<>();
+
+    private int busyThreads;
+    private long reservedBytes;
+
+    /** Since when each is idle, the eldest first. Confined to the watching thread, as the next two are. */
+    private final Map<Connection, Long> idle = new LinkedHashMap<>();
+
+    private long lookedNanos = System.nanoTime();
+    private long pausedNanos = lookedNanos;
+
+    /** When a thread has last taken a connection that waited. */
+    private volatile long takenNanos = lookedNanos;
+
+    private final CountDownLatch ended = new CountDownLatch(1);
+    private volatile boolean closed;
+
+    /** Listens, but accepts only from {@link #start} on. */
+    Connections(HttpConfig config, Json json, Function<Request, Answer> handler) throws IOException {
+        this.limits = config.limits();
+        this.tls = config.tls().orElse(null);
+        this.json = json;
+        this.handler = handler;
+        listening = ServerSocketChannel.open();
+        try {
+            listening.setOption(StandardSocketOptions.SO_REUSEADDR, true);
+            listening.bind(new InetSocketAddress(InetAddress.getByName(config.host()), config.port()), BACKLOG);
+            address = (InetSocketAddress) listening.getLocalAddress();
+            selector = Selector.open();
+            listening.configureBlocking(false).register(selector, SelectionKey.OP_ACCEPT);
+        } catch (IOException e) {
+            listening.close();
+            throw e;
+        }
+        AtomicInteger numbers = new AtomicInteger();
+        threads = Executors.newCachedThreadPool(task -> {
+            Thread thread = new Thread(task, "kvmesh-http-" + address.getPort() + "-" + numbers.incrementAndGet());
+            thread.setDaemon(true);
+            return thread;
+        });
+    }
+
+    InetSocketAddress address() {
+        return address;
+    }
+
+    void start() {
+        threads.execute(this::watch);
+    }
+
+    /** Runs work that outlasts its request. Nobody interrupts it, since that would close the files that it reads. */
+    void runApart(Runnable work) {
+        threads.execute(work);
+    }
+
+    /** Outlives whatever fails: probes would take a member without this thread for dead. */
+    private void watch() {
+        boolean isFailing = false;
+        while (!closed) {
+            try {
+                watchOnce();
+                isFailing = false;
+            } catch (IOException | RuntimeException | Error e) {
+                // As when the process has no file descriptor left. Clients wait in the system's queue meanwhile.
+                LockSupport.parkNanos(STALL_NANOS);
+                isFailing = isFailing || report(e);
+            }
+        }
+        try (listening;
+                selector) {
+            open.forEach(Connection::close);
+        } catch (IOException e) {
+            LOG.debug("Closing the HTTP port {} failed", address, e);
+        } finally {
+            ended.countDown();
+        }
+    }
+
+    private boolean report(Throwable failure) {
+        try {
+            LOG.warn("The HTTP port {} takes no connections at present", address, failure);
+            return true;
+        } catch (Error unreported) {
+            // There is no memory for a line in the log either. The next failure is reported.
+            return false;
+        }
+    }
+
+    private void watchOnce() throws IOException {
+        selector.select(served.isEmpty() && ready.isEmpty() ? 10 * LOOK_MILLIS : LOOK_MILLIS);
+        // Only after a selection, which ends the registration that they had before.
+        for (Connection connection = becameIdle.poll(); connection != null; connection = becameIdle.poll()) {
+            watchIdle(connection);
+        }
+        List<SelectionKey> keys = List.copyOf(selector.selectedKeys());
+        selector.selectedKeys().clear();
+        for (SelectionKey key : keys) {
+            if (key.attachment() instanceof Connection connection) {
+                key.cancel();
+                idle.remove(connection);
+                dispatch(connection);
+            }
+        }
+        cutOffLate(System.nanoTime());
+        // Last, and a few at a time: when it fails, all else is done, and a flood starves nobody.
+        boolean more = keys.stream().anyMatch(key -> key.attachment() == null);
+        for (int i = 0; more && i < 64; i++) {
+            more = accept();
+        }
+    }
+
+    private boolean accept() throws IOException {
+        SocketChannel channel = listening.accept();
+        if (channel == null) {
+            return false;
+        }
+        Connection connection = new Connection(channel);
+        open.add(connection);
+        watchIdle(connection);
+        if (open.size() > limits.connections() && !idle.isEmpty()) {
+            closeIdle(idle.keySet().iterator().next());
+        }
+        return true;
+    }
+
+    private void watchIdle(Connection connection) {
+        try {
+            connection.channel.configureBlocking(false).register(selector, SelectionKey.OP_READ, connection);
+            idle.put(connection, System.nanoTime());
+        } catch (IOException e) {
+            connection.close();
+        }
+    }
+
+    private void closeIdle(Connection connection) {
+        idle.remove(connection);
+        connection.close();
+    }
+
+    private void cutOffLate(long nowNanos) {
+        while (!idle.isEmpty()) {
+            Map.Entry<Connection, Long> eldest = idle.entrySet().iterator().next();
+            if (nowNanos - eldest.getValue() < limits.idleTimeout().toNanos()) {
+                break;
+            }
+            closeIdle(eldest.getKey());
+        }
+        stalled(limits.timeout().toNanos()).forEach(Connection::close);
+        makeRoom(nowNanos);
+    }
+
+    /**
+     * Frees threads for the connections that wait. A thread that gets no processor looks like one that waits for its
+     * client. So clients have ten times as long while the queue moves, and none goes right after a pause of this JVM.
+     */
+    private void makeRoom(long nowNanos) {
+        if (nowNanos - lookedNanos > PAUSE_NANOS) {
+            pausedNanos = nowNanos;
+        }
+        lookedNanos = nowNanos;
+        if (!ready.isEmpty() && nowNanos - pausedNanos > STALL_NANOS) {
+            boolean isStuck = nowNanos - takenNanos > STALL_NANOS;
+            stalled(isStuck ? STALL_NANOS : 10 * STALL_NANOS).stream()
+                    .limit(ready.size())
+                    .forEach(Connection::close);
+        }
+    }
+
+    /** The connections whose clients have been waited for so long, the longest first. */
+    private List<Connection> stalled(long nanos) {
+        long nowNanos = System.nanoTime();
+        List<Map.Entry<Long, Connection>> found = new ArrayList<>();
+        for (Connection connection : served) {
+            long since = connection.awaitedSinceNanos;
+            if (since != NOT_AWAITED && nowNanos - since > nanos && connection.channel.isOpen()) {
+                found.add(Map.entry(since - nowNanos, connection));
+            }
+        }
+        return found.stream()
+                .sorted(Map.Entry.comparingByKey())
+                .map(Map.Entry::getValue)
+                .toList();
+    }
+
+    private synchronized void dispatch(Connection connection) {
+        ready.add(connection);
+        if (busyThreads < limits.threads()) {
+            threads.execute(this::work);
+            busyThreads++;
+        }
+    }
+
+    private synchronized @Nullable Connection next() {
+        Connection connection = ready.poll();
+        takenNanos = System.nanoTime();
+        busyThreads -= connection == null ? 1 : 0;
+        return connection;
+    }
+
+    private void work() {
+        for (Connection connection = next(); connection != null; connection = next()) {
+            boolean staysOpen = false;
+            try {
+                served.add(connection);
+                staysOpen = connection.serve();
+            } catch (IOException e) {
+                // Clients leave at any time.
+            } catch (RuntimeException | Error e) {
+                report(e);
+            } finally {
+                connection.stopAwaiting();
+                served.remove(connection);
+                release(connection);
+            }
+            handOn(connection, staysOpen);
+        }
+    }
+
+    private void handOn(Connection connection, boolean staysOpen) {
+        if (!staysOpen || closed) {
+            connection.close();
+        } else if (connection.wire != null) {
+            // This thread asks for the next one at once.
+            ready.add(connection);
+        } else {
+            becameIdle.add(connection);
+            selector.wakeup();
+        }
+    }
+
+    private synchronized boolean reserve(Connection connection, long bytes) {
+        if (reservedBytes + bytes > limits.memoryBytes() && connection.countedBytes + bytes <= limits.memoryBytes()) {
+            for (Connection slow : stalled(STALL_NANOS)) {
+                if (slow.countedBytes > 0 && !slow.equals(connection) && reservedBytes + bytes > limits.memoryBytes()) {
+                    slow.close();
+                    release(slow);
+                }
+            }
+        }
+        if (reservedBytes + bytes > limits.memoryBytes()) {
+            return false;
+        }
+        reservedBytes += bytes;
+        connection.countedBytes += bytes;
+        return true;
+    }
+
+    private synchronized void release(Connection connection) {
+        reservedBytes -= connection.countedBytes;
+        connection.countedBytes = 0;
+    }
+
+    /** Closes the port and all connections. Idempotent. */
+    @Override
+    public void close() {
+        closed = true;
+        selector.wakeup();
+        threads.shutdown();
+        boolean wasInterrupted = Thread.interrupted();
+        try {
+            if (!ended.await(5, TimeUnit.SECONDS)) {
+                LOG.warn("The HTTP port {} is still being closed", address);
+            }
+        } catch (InterruptedException e) {
+            wasInterrupted = true;
+        }
+        if (wasInterrupted) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    /** One socket. One thread serves it at a time, and any may close it. */
+    private final class Connection implements Client {
+        final SocketChannel channel;
+        volatile long awaitedSinceNanos = NOT_AWAITED;
+
+        /** Its part of {@link #reservedBytes}. */
+        long countedBytes;
+
+        /** Null while nothing that was read waits. */
+        @Nullable
+        Wire wire;
+
+        private Socket socket;
+        private InputStream in = InputStream.nullInputStream();
+        private OutputStream out = OutputStream.nullOutputStream();
+        private boolean isBegun;
+
+        /** What the present request may take before it asks again. */
+        private long creditBytes;
+
+        Connection(SocketChannel channel) {
+            this.channel = channel;
+            this.socket = channel.socket();
+        }
+
+        /** Serves requests until the connection is idle, or others wait. Returns whether it stays open. */
+        boolean serve() throws IOException {
+            channel.configureBlocking(true);
+            if (!isBegun) {
+                begin();
+            }
+            Wire present = Objects.requireNonNullElseGet(wire, () -> new Wire(this, limits, json));
+            wire = null;
+            while (present.hasInput() || linger(present)) {
+                creditBytes = FREE_BYTES;
+                boolean goesOn = present.serve(handler);
+                if (countedBytes > 0) {
+                    release(this);
+                }
+                if (!goesOn) {
+                    finish();
+                    return false;
+                }
+                if (!ready.isEmpty()) {
+                    wire = present.hasInput() || in.available() > 0 ? present : null;
+                    break;
+                }
+            }
+            return true;
+        }
+
+        private void begin() throws IOException {
+            isBegun = true;
+            socket.setTcpNoDelay(true);
+            if (tls != null) {
+                SSLSocket secured = (SSLSocket) tls.getSocketFactory().createSocket(socket, null, true);
+                await();
+                secured.startHandshake();
+                socket = secured;
+            }
+            in = socket.getInputStream();
+            out = socket.getOutputStream();
+        }
+
+        /** Whether bytes come soon. Under TLS each byte of a record begins that wait anew, so it is bounded, too. */
+        private boolean linger(Wire present) throws IOException {
+            await();
+            socket.setSoTimeout(LINGER_MILLIS);
+            try {
+                present.awaitInput();
+                return true;
+            } catch (SocketTimeoutException e) {
+                return false;
+            } finally {
+                socket.setSoTimeout(0);
+            }
+        }
+
+        /** A socket that is closed with bytes unread is reset, and the client may lose the answer that says why. */
+        private void finish() throws IOException {
+            await();
+            socket.shutdownOutput();
+            socket.setSoTimeout(LINGER_MILLIS);
+            in.skipNBytes(2L * limits.bodyBytes());
+        }
+
+        @Override
+        public InputStream in() {
+            return in;
+        }
+
+        @Override
+        public OutputStream out() {
+            return out;
+        }
+
+        @Override
+        public InetAddress address() {
+            return channel.socket().getInetAddress();
+        }
+
+        @Override
+        public void await() {
+            awaitedSinceNanos = System.nanoTime();
+        }
+
+        @Override
+        public void stopAwaiting() {
+            awaitedSinceNanos = NOT_AWAITED;
+        }
+
+        @Override
+        public boolean reserve(long bytes) {
+            if (bytes > creditBytes) {
+                long asked = Math.max(bytes, FREE_BYTES);
+                if (!Connections.this.reserve(this, asked)) {
+                    return false;
+                }
+                creditBytes += asked;
+            }
+            creditBytes -= bytes;
+            return true;
+        }
+
+        /** Frees whoever reads or writes. Says no goodbye of TLS, for which it might wait. */
+        void close() {
+            open.remove(this);
+            try {
+                channel.close();
+            } catch (IOException e) {
+                LOG.debug("Closing {} failed", channel, e);
+            }
+        }
+    }
+}

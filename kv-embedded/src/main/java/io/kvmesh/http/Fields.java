@@ -1,0 +1,60 @@
+package io.kvmesh.http;
+
+import java.util.List;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+
+/** The fields of an object that a client has sent. Immutable. A field that is null counts as missing. */
+final class Fields {
+    private final Map<?, ?> fields;
+
+    /** @throws HttpFailure if this is no object, or has another field: a misspelt condition must not pass for none */
+    Fields(@Nullable Object plain, String what, String... known) {
+        List<String> names = List.of(known);
+        if (!(plain instanceof Map<?, ?> object)) {
+            throw HttpFailure.bad(what + " must be a JSON object with the fields " + names);
+        }
+        for (Object name : object.keySet()) {
+            if (!names.contains(name)) {
+                throw HttpFailure.bad(what + " has the field '" + name + "'; its fields are " + names);
+            }
+        }
+        fields = object;
+    }
+
+    @Nullable
+    Object get(String name) {
+        return fields.get(name);
+    }
+
+    @Nullable
+    String text(String name) {
+        return typed(name, String.class, "a text");
+    }
+
+    String requiredText(String name) {
+        String text = text(name);
+        if (text == null) {
+            throw HttpFailure.bad("the field '" + name + "' is missing");
+        }
+        return text;
+    }
+
+    @Nullable
+    Long number(String name) {
+        return typed(name, Long.class, "a whole number");
+    }
+
+    boolean flag(String name) {
+        return Boolean.TRUE.equals(typed(name, Boolean.class, "true or false"));
+    }
+
+    private <T> @Nullable T typed(String name, Class<T> type, String wanted) {
+        Object value = fields.get(name);
+        if (value != null && !type.isInstance(value)) {
+            throw HttpFailure.bad("the field '" + name + "' must be " + wanted + ", not "
+                    + (value instanceof String ? "the text '" + value + "'" : value));
+        }
+        return type.cast(value);
+    }
+}

@@ -1,0 +1,140 @@
+package io.kvmesh.http;
+
+import io.kvmesh.api.HttpConfig;
+import io.kvmesh.api.HttpRole;
+import java.nio.charset.StandardCharsets;
+import java.security.MessageDigest;
+import java.security.NoSuchAlgorithmException;
+import java.util.Base64;
+import java.util.List;
+import java.util.Locale;
+import java.util.Objects;
+import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Decides who a client is, and whether it may ask at all. Immutable, safe for any thread.
+ *
+ * <ol>
+ *   <li>A client beyond loopback needs TLS and a token.
+ *   <li>Without tokens loopback is trusted. A page in a browser is on loopback, too, once its own name is made to mean
+ *       127.0.0.1, and so is a proxy. So the request must name a loopback host, and not be forwarded.
+ *   <li>A browser sends a password that it was given with requests of any page. So requests of other sites are refused,
+ *       and a POST must be of a type that no form can send.
+ * </ol>
+ */
+final class Gate {
+    private static final Pattern LOOPBACK_HOST = Pattern.compile(
+            "(localhost|127(\\.\\d{1,3}){3}|\\[::1]|\\[0:0:0:0:0:0:0:1])(:\\d{1,5})?", Pattern.CASE_INSENSITIVE);
+
+    private final boolean isSecure;
+    private final List<Known> tokens;
+
+    /** Who asks. */
+    record Caller(String name, HttpRole role) {
+        /** Of the paths that are open to all. */
+        static final Caller PROBE = new Caller("a probe", HttpRole.READ);
+
+        static final Caller LOCAL = new Caller("a local client", HttpRole.ADMIN);
+
+        void require(HttpRole needed) {
+            if (role.compareTo(needed) < 0) {
+                throw new HttpFailure(403, "forbidden", name + " has the role " + role + ", and this needs " + needed);
+            }
+        }
+    }
+
+    /** Digests have one length, so the time of a comparison tells nothing of a secret. */
+    @SuppressWarnings("ArrayRecordComponent") // never compared
+    private record Known(byte[] digest, Caller caller) {}
+
+    Gate(HttpConfig config) {
+        isSecure = config.tls().isPresent();
+        tokens = config.tokens().stream()
+                .map(token ->
+                        new Known(digestOf(token.secret()), new Caller("token '" + token.name() + "'", token.role())))
+                .toList();
+    }
+
+    /** @throws HttpFailure if the client may ask for nothing */
+    Caller admit(Request request) {
+        if (!request.address().isLoopbackAddress() && (!isSecure || tokens.isEmpty())) {
+            throw forbidden("clients beyond loopback need TLS and a token; set httpTls and httpToken on this member");
+        }
+        String host = Objects.requireNonNullElse(request.header("Host"), "");
+        refuseOtherSites(request, host);
+        if (!tokens.isEmpty()) {
+            return holderOf(request.header("Authorization"));
+        }
+        if (!LOOPBACK_HOST.matcher(host).matches()) {
+            throw forbidden("without tokens the Host must be localhost or 127.0.0.1, not '" + host + "'");
+        }
+        if (request.header("Forwarded") != null || request.header("X-Forwarded-For") != null) {
+            throw forbidden("a request that a proxy has forwarded needs a token; set httpToken on this member");
+        }
+        return Caller.LOCAL;
+    }
+
+    private static void refuseOtherSites(Request request, String host) {
+        String origin = request.header("Origin");
+        String site = request.header("Sec-Fetch-Site");
+        boolean isOtherOrigin = origin != null
+                && !origin.equalsIgnoreCase("http://" + host)
+                && !origin.equalsIgnoreCase("https://" + host);
+        boolean isLinkToConsole = request.method.equals("GET")
+                && request.path.equals("/")
+                && "navigate".equals(request.header("Sec-Fetch-Mode"));
+        if (isOtherOrigin
+                || (site != null && !site.equals("same-origin") && !site.equals("none") && !isLinkToConsole)) {
+            throw forbidden("pages of other sites may not use this port");
+        }
+        if (request.method.equals("POST")
+                && !String.valueOf(request.header("Content-Type"))
+                        .toLowerCase(Locale.ROOT)
+                        .startsWith(Answer.JSON)) {
+            throw new HttpFailure(415, "not_json", "a POST needs the header Content-Type: application/json");
+        }
+    }
+
+    private Caller holderOf(@Nullable String authorization) {
+        byte[] given = digestOf(secretOf(Objects.requireNonNullElse(authorization, "")));
+        Caller found = null;
+        for (Known token : tokens) {
+            found = MessageDigest.isEqual(token.digest, given) ? token.caller : found;
+        }
+        if (found == null) {
+            throw new HttpFailure(
+                    401,
+                    "unauthorized",
+                    (authorization == null ? "a token is needed" : "the token is not known")
+                            + "; send it as Authorization: Bearer");
+        }
+        return found;
+    }
+
+    private static String secretOf(String authorization) {
+        String credentials =
+                authorization.substring(authorization.indexOf(' ') + 1).strip();
+        if (!authorization.regionMatches(true, 0, "Basic ", 0, 6)) {
+            return authorization.regionMatches(true, 0, "Bearer ", 0, 7) ? credentials : "";
+        }
+        try {
+            String userAndPassword = new String(Base64.getDecoder().decode(credentials), StandardCharsets.UTF_8);
+            return userAndPassword.substring(userAndPassword.indexOf(':') + 1);
+        } catch (IllegalArgumentException e) {
+            return "";
+        }
+    }
+
+    private static byte[] digestOf(String secret) {
+        try {
+            return MessageDigest.getInstance("SHA-256").digest(secret.getBytes(StandardCharsets.UTF_8));
+        } catch (NoSuchAlgorithmException e) {
+            throw new IllegalStateException("every JDK has SHA-256", e);
+        }
+    }
+
+    private static HttpFailure forbidden(String message) {
+        return new HttpFailure(403, "forbidden", message);
+    }
+}

@@ -1,0 +1,104 @@
+package io.kvmesh.http;
+
+import io.kvmesh.api.CodecException;
+import io.kvmesh.api.CorruptDataException;
+import io.kvmesh.api.KvException;
+import io.kvmesh.api.MapSpecMismatchException;
+import io.kvmesh.api.OverloadedException;
+import io.kvmesh.api.ReadTimeoutException;
+import io.kvmesh.api.StoreClosedException;
+import io.kvmesh.api.StoreReadOnlyException;
+import io.kvmesh.api.UnavailableException;
+import io.kvmesh.api.WriteTimeoutException;
+import java.io.IOException;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+
+/** A request that gets an error for its answer. */
+final class HttpFailure extends RuntimeException {
+    private static final long serialVersionUID = 1L;
+
+    final int status;
+
+    private final String code;
+    private final boolean retryable;
+    private final boolean mayBeApplied;
+
+    /** @param code for programs: it stays, whereas the message may change */
+    HttpFailure(int status, String code, String message) {
+        this(status, code, message, status == 503, false);
+    }
+
+    private HttpFailure(int status, String code, String message, boolean retryable, boolean mayBeApplied) {
+        super(message, null, false, false);
+        this.status = status;
+        this.code = code;
+        this.retryable = retryable;
+        this.mayBeApplied = mayBeApplied;
+    }
+
+    static HttpFailure bad(String message) {
+        return new HttpFailure(400, "bad_request", message);
+    }
+
+    /** What a client is told of an error; null if it is a mistake of the library. */
+    static @Nullable HttpFailure of(Throwable error) {
+        if (error instanceof HttpFailure known) {
+            return known;
+        }
+        if (error instanceof IllegalArgumentException) {
+            return bad(String.valueOf(error.getMessage()));
+        }
+        if (!(error instanceof KvException e)) {
+            return null;
+        }
+        if (e instanceof ReadTimeoutException || e instanceof WriteTimeoutException) {
+            return of(e, 504, "timeout");
+        }
+        if (e instanceof UnavailableException || e instanceof StoreClosedException) {
+            return of(e, 503, "unavailable");
+        }
+        if (e instanceof OverloadedException) {
+            return of(e, 503, "overloaded");
+        }
+        if (e instanceof StoreReadOnlyException) {
+            return of(e, 507, "read_only");
+        }
+        if (e instanceof MapSpecMismatchException) {
+            return of(e, 409, "other_types");
+        }
+        if (e instanceof CodecException || e instanceof CorruptDataException) {
+            return of(e, 500, "unreadable");
+        }
+        // The rest is refused for the state of the store, unless its disk has failed.
+        return of(e, e.getCause() instanceof IOException ? 500 : 409, "refused");
+    }
+
+    private static HttpFailure of(KvException e, int status, String code) {
+        return new HttpFailure(
+                status,
+                code,
+                String.valueOf(e.getMessage()),
+                e.retryable(),
+                e.outcome() == KvException.Outcome.UNKNOWN);
+    }
+
+    /** A mistake of the library, of which the log has the details. */
+    static HttpFailure internal() {
+        return new HttpFailure(500, "internal", "the member failed; its log has the reason", false, true);
+    }
+
+    Map<String, @Nullable Object> body() {
+        return Json.object(
+                "status",
+                "error",
+                "error",
+                code,
+                "message",
+                getMessage(),
+                "retryable",
+                retryable,
+                "outcome",
+                mayBeApplied ? "unknown" : "not_applied");
+    }
+}

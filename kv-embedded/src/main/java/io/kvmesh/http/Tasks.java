@@ -1,0 +1,136 @@
+package io.kvmesh.http;
+
+import io.kvmesh.api.StoreClosedException;
+import java.time.Instant;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.UUID;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.BooleanSupplier;
+import java.util.function.Function;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Work that outlasts its request, so that no client or proxy has to wait for hours. Guarded by its own monitor. Tasks
+ * are kept in memory only.
+ */
+final class Tasks {
+    static final int RUNNING_MAX = 8;
+
+    private static final Logger LOG = LoggerFactory.getLogger("io.kvmesh.audit");
+    private static final int KEPT_MAX = 100;
+    private static final long LOOK_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+
+    private final Executor threads;
+    private final BooleanSupplier closing;
+    private final Map<String, Task> tasks = new LinkedHashMap<>();
+
+    Tasks(Executor threads, BooleanSupplier closing) {
+        this.threads = threads;
+        this.closing = closing;
+    }
+
+    /** One piece of work. Safe for any thread. */
+    final class Task {
+        private final String id = UUID.randomUUID().toString();
+        private final String kind;
+        private final Instant began = Instant.now();
+        private volatile Supplier<String> progress = () -> "";
+        private volatile @Nullable Object result;
+        private volatile @Nullable String failure;
+        private volatile boolean ended;
+
+        private Task(String kind) {
+            this.kind = kind;
+        }
+
+        void tell(Supplier<String> newProgress) {
+            progress = newProgress;
+        }
+
+        /** Waits until something holds, for as long as the store is open. */
+        void await(BooleanSupplier condition) {
+            while (!condition.getAsBoolean()) {
+                if (closing.getAsBoolean()) {
+                    throw new StoreClosedException("the store was closed meanwhile");
+                }
+                LockSupport.parkNanos(LOOK_NANOS);
+            }
+        }
+
+        private void run(Function<Task, @Nullable Object> work) {
+            try {
+                result = work.apply(this);
+                LOG.info("The {} of task {} is done", kind, id);
+            } catch (RuntimeException | Error e) {
+                Throwable cause = e instanceof CompletionException && e.getCause() != null ? e.getCause() : e;
+                failure = Objects.requireNonNullElseGet(cause.getMessage(), cause::toString);
+                boolean isExpected = HttpFailure.of(cause) != null;
+                LOG.warn(
+                        "The {} of task {} has failed: {}",
+                        kind,
+                        id,
+                        new Json().forLog(failure),
+                        isExpected ? null : cause);
+            } finally {
+                ended = true;
+            }
+        }
+
+        Map<String, @Nullable Object> fields() {
+            boolean runs = !ended;
+            return Json.object(
+                    "id", id,
+                    "kind", kind,
+                    "began", began,
+                    "state", runs ? "running" : failure == null ? "done" : "failed",
+                    "progress", runs ? progress.get() : "",
+                    "result", runs ? null : result,
+                    "message", runs ? null : failure);
+        }
+    }
+
+    /**
+     * Answers with 202, and says where to ask for the end.
+     *
+     * @param begin runs in this thread, once there is room, and returns the rest. What it throws is the answer
+     */
+    synchronized Answer start(Request request, String kind, Supplier<Function<Task, @Nullable Object>> begin) {
+        if (tasks.values().stream().filter(task -> !task.ended).count() >= RUNNING_MAX) {
+            throw new HttpFailure(
+                    503, "overloaded", RUNNING_MAX + " tasks run already; /api/v1/admin/tasks lists them");
+        }
+        Function<Task, @Nullable Object> work = begin.get();
+        if (tasks.size() >= KEPT_MAX) {
+            tasks.values().stream().filter(task -> task.ended).findFirst().ifPresent(eldest -> tasks.remove(eldest.id));
+        }
+        Task task = new Task(kind);
+        LOG.info("The {} that {} asks for is task {}", kind, request.caller().name(), task.id);
+        threads.execute(() -> task.run(work));
+        tasks.put(task.id, task);
+        return request.answer(202, task.fields()).with("Location", "/api/v1/admin/tasks/" + task.id);
+    }
+
+    synchronized List<Task> all() {
+        return List.copyOf(tasks.values());
+    }
+
+    synchronized Task find(String id) {
+        Task task = tasks.get(id);
+        if (task == null) {
+            throw new HttpFailure(
+                    404,
+                    "no_such_task",
+                    "there is no task '" + id + "'; a member forgets its tasks when it is restarted");
+        }
+        return task;
+    }
+}

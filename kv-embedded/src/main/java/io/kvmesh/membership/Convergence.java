@@ -1,0 +1,59 @@
+package io.kvmesh.membership;
+
+import io.kvmesh.api.MemberState;
+import io.kvmesh.gossip.EndpointState;
+import io.kvmesh.gossip.Roster;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.RingEpoch;
+
+/**
+ * Measures how long gossip takes. Written on the control lane, read by any thread.
+ *
+ * <p>Each member tells by gossip which state of the ring it knows. So the time from learning a state until all living
+ * members are heard to know it is the time that news take to all and back.
+ */
+public final class Convergence {
+    private RingEpoch epoch = RingEpoch.NONE;
+    private long learnedNanos;
+    private volatile long tookNanos;
+    private volatile int behind;
+    private volatile long silenceNanos;
+
+    /** How long the last state of the ring took, or has taken so far. */
+    public double seconds() {
+        return tookNanos / 1e9;
+    }
+
+    /** How many living members are not heard to know the last state yet. */
+    public int membersBehind() {
+        return behind;
+    }
+
+    /** The longest time without a new heartbeat of a living member, at the last round. */
+    public double silenceSeconds() {
+        return silenceNanos / 1e9;
+    }
+
+    void onNews(RingEpoch known, Roster roster, long nowNanos) {
+        if (!known.equals(epoch)) {
+            epoch = known;
+            learnedNanos = nowNanos;
+        } else if (behind == 0) {
+            return;
+        }
+        int lacking = 0;
+        for (NodeId node : roster.others(MemberState.ALIVE)) {
+            EndpointState told = roster.endpoint(node);
+            lacking += told != null && known.isAfter(told.ring().epoch()) ? 1 : 0;
+        }
+        tookNanos = nowNanos - learnedNanos;
+        behind = lacking;
+    }
+
+    void onRound(Roster roster) {
+        silenceNanos = roster.others(MemberState.ALIVE).stream()
+                .mapToLong(roster::silentNanos)
+                .max()
+                .orElse(0);
+    }
+}

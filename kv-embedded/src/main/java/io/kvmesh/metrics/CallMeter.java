@@ -1,0 +1,278 @@
+package io.kvmesh.metrics;
+
+import io.kvmesh.api.InvalidConfigException;
+import io.kvmesh.api.KvException;
+import io.kvmesh.api.Metric;
+import io.kvmesh.api.OverloadedException;
+import io.kvmesh.api.ReadTimeoutException;
+import io.kvmesh.api.UnavailableException;
+import io.kvmesh.api.WriteTimeoutException;
+import io.kvmesh.runtime.Clock;
+import io.kvmesh.runtime.Machine;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.EnumMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.LongAdder;
+import org.HdrHistogram.Histogram;
+import org.HdrHistogram.Recorder;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Counts and times the calls of one kind. Safe for any thread; callers take no lock.
+ *
+ * <p>Every call is counted. Two looks at the clock would cost a read from the cache several percent. So above
+ * {@value #TIMED_PER_SECOND} calls a second only one in so many is timed, drawn by chance, and weighs as many.
+ */
+public final class CallMeter {
+    static final int TIMED_PER_SECOND = 4_000;
+
+    private static final long UNTIMED = Long.MIN_VALUE;
+    private static final long NANOS_MAX = TimeUnit.HOURS.toNanos(1);
+    private static final List<String> QUANTILES = List.of("0.5", "0.95", "0.99", "0.999");
+    private static final List<String> BUCKETS = List.of(
+            "0.00001", "0.0001", "0.00025", "0.0005", "0.001", "0.0025", "0.005", "0.01", "0.025", "0.05", "0.1",
+            "0.25", "1", "2.5");
+
+    private final String kind;
+    private final Clock clock;
+
+    /** Null if nothing is measured; then HdrHistogram is not loaded. */
+    private final @Nullable Timings timings;
+
+    private final LongAdder uncached = new LongAdder();
+    private final LongAdder cached = new LongAdder();
+    private final Map<Failure, LongAdder> failures = new EnumMap<>(Failure.class);
+    private volatile int oneIn = 1;
+
+    private enum Failure {
+        TIMEOUT,
+        UNAVAILABLE,
+        OVERLOADED,
+        OTHER
+    }
+
+    /**
+     * The meters of one member.
+     *
+     * @param changes calls that depend on the value before
+     * @param manyReads calls of {@code getAll}, one for each window of keys
+     */
+    public record Kinds(CallMeter reads, CallMeter writes, CallMeter changes, CallMeter manyReads) {
+        public static Kinds of(Clock clock, boolean measures) {
+            if (measures) {
+                readHistograms();
+            }
+            return new Kinds(
+                    new CallMeter("read", clock, measures),
+                    new CallMeter("write", clock, measures),
+                    new CallMeter("change", clock, measures),
+                    new CallMeter("read_many", clock, measures));
+        }
+
+        public List<CallMeter> all() {
+            return List.of(reads, writes, changes, manyReads);
+        }
+    }
+
+    private CallMeter(String kind, Clock clock, boolean measures) {
+        this.kind = kind;
+        this.clock = clock;
+        this.timings = measures ? new Timings(clock.monotonicNanos()) : null;
+        for (Failure failure : Failure.values()) {
+            failures.put(failure, new LongAdder());
+        }
+    }
+
+    /** HdrHistogram has no name as a module, so the library's module cannot require it. */
+    private static void readHistograms() {
+        try {
+            CallMeter.class
+                    .getModule()
+                    .addReads(Class.forName("org.HdrHistogram.Recorder").getModule());
+        } catch (ClassNotFoundException e) {
+            throw new InvalidConfigException("metrics and http need org.hdrhistogram:HdrHistogram on the class path");
+        }
+    }
+
+    public String kind() {
+        return kind;
+    }
+
+    public boolean measures() {
+        return timings != null;
+    }
+
+    /** A call begins. Returns what is to be given to its end. */
+    public long begin() {
+        return timings != null && Machine.oneIn(oneIn) ? clock.monotonicNanos() : UNTIMED;
+    }
+
+    /** A call has ended, with an error of the store or without one. */
+    public void end(long began, @Nullable KvException failure) {
+        if (timings != null) {
+            uncached.increment();
+            time(timings, began);
+            if (failure != null) {
+                Objects.requireNonNull(failures.get(failureOf(failure))).increment();
+            }
+        }
+    }
+
+    /** The cache of hot keys has answered a call. */
+    public void endCached(long began) {
+        if (timings != null) {
+            cached.increment();
+            time(timings, began);
+        }
+    }
+
+    private void time(Timings into, long began) {
+        if (began != UNTIMED) {
+            into.recorder.recordValueWithCount(Math.max(0, Math.min(NANOS_MAX, clock.monotonicNanos() - began)), oneIn);
+        }
+    }
+
+    private static Failure failureOf(KvException failure) {
+        if (failure instanceof ReadTimeoutException || failure instanceof WriteTimeoutException) {
+            return Failure.TIMEOUT;
+        }
+        if (failure instanceof UnavailableException) {
+            return Failure.UNAVAILABLE;
+        }
+        return failure instanceof OverloadedException ? Failure.OVERLOADED : Failure.OTHER;
+    }
+
+    public long calls() {
+        return uncached.sum() + cached.sum();
+    }
+
+    public long cachedCalls() {
+        return cached.sum();
+    }
+
+    public long failedCalls() {
+        return failures.values().stream().mapToLong(LongAdder::sum).sum();
+    }
+
+    /**
+     * Latencies of some time. Seconds are NaN if there was no call.
+     *
+     * @param calls estimated from those that were timed
+     */
+    public record Latency(long calls, double p50Seconds, double p99Seconds) {}
+
+    /** Ends an interval, tells its latencies, and chooses how many calls of the next one are timed. */
+    public synchronized Latency tick() {
+        Timings all = measured();
+        long nowNanos = clock.monotonicNanos();
+        long calls = calls();
+        double perSecond = (calls - all.tickCalls) * 1e9 / Math.max(1, nowNanos - all.tickNanos);
+        oneIn = Math.max(1, Integer.highestOneBit((int) (2 * perSecond / TIMED_PER_SECOND)));
+        all.tickCalls = calls;
+        all.tickNanos = nowNanos;
+        all.drain(nowNanos);
+        Latency latency = latencyOf(all.sinceTick);
+        all.sinceTick.reset();
+        return latency;
+    }
+
+    public synchronized Latency lastMinute() {
+        return latencyOf(measured().lastMinute(clock.monotonicNanos()));
+    }
+
+    /** Adds all that this meter tells. */
+    public synchronized void report(MetricList to) {
+        Timings all = measured();
+        Histogram minute = all.lastMinute(clock.monotonicNanos());
+        double count = (double) all.total.getTotalCount();
+        double sumSeconds = all.total.getMean() * count / 1e9;
+        to.counter("calls_total", "Calls through this member that have ended.").add((double) calls(), "kind", kind);
+        failures.forEach((failure, failed) -> to.counter("call_failures_total", "Calls that ended with an error.")
+                .add(
+                        failed.doubleValue(),
+                        "kind",
+                        kind,
+                        "reason",
+                        failure.name().toLowerCase(Locale.ROOT)));
+        MetricList.Family summary =
+                to.family("call_latency_seconds", Metric.Kind.SUMMARY, "Latency of the calls of the last minute.");
+        QUANTILES.forEach(quantile ->
+                summary.add(seconds(minute, Double.parseDouble(quantile)), "kind", kind, "quantile", quantile));
+        summary.addPart("_sum", sumSeconds, "kind", kind).addPart("_count", count, "kind", kind);
+        MetricList.Family buckets = to.family(
+                "call_duration_seconds", Metric.Kind.HISTOGRAM, "Latency of calls, to be summed over members.");
+        for (String bound : BUCKETS) {
+            long within = all.total.getCountBetweenValues(0, (long) (Double.parseDouble(bound) * 1e9));
+            buckets.addPart("_bucket", (double) within, "kind", kind, "le", bound);
+        }
+        buckets.addPart("_bucket", count, "kind", kind, "le", "+Inf")
+                .addPart("_sum", sumSeconds, "kind", kind)
+                .addPart("_count", count, "kind", kind);
+    }
+
+    private Timings measured() {
+        return Objects.requireNonNull(timings, "this meter measures nothing");
+    }
+
+    private static Latency latencyOf(Histogram nanos) {
+        return new Latency(nanos.getTotalCount(), seconds(nanos, 0.5), seconds(nanos, 0.99));
+    }
+
+    private static double seconds(Histogram nanos, double quantile) {
+        return nanos.getTotalCount() == 0 ? Double.NaN : nanos.getValueAtPercentile(100 * quantile) / 1e9;
+    }
+
+    /** Nanoseconds, exact to a percent. All but the recorder is guarded by the meter. */
+    private static final class Timings {
+        private static final int SLICES = 6;
+        private static final long SLICE_NANOS = TimeUnit.MINUTES.toNanos(1) / SLICES;
+        private static final long NANOS_MIN = 8;
+        private static final int DIGITS = 2;
+
+        final Recorder recorder = new Recorder(NANOS_MIN, NANOS_MAX, DIGITS);
+        final Histogram total = empty();
+        final Histogram sinceTick = empty();
+        long tickCalls;
+        long tickNanos;
+
+        /** The last minute, the present slice last. */
+        private final Deque<Histogram> slices = new ArrayDeque<>(List.of(empty()));
+
+        private final Histogram scratch = empty();
+        private long sliceBeganNanos;
+
+        Timings(long nowNanos) {
+            tickNanos = nowNanos;
+            sliceBeganNanos = nowNanos;
+        }
+
+        void drain(long nowNanos) {
+            long ended = (nowNanos - sliceBeganNanos) / SLICE_NANOS;
+            sliceBeganNanos += ended * SLICE_NANOS;
+            for (long i = 0; i < Math.min(ended, SLICES); i++) {
+                Histogram next = slices.size() < SLICES ? empty() : slices.removeFirst();
+                next.reset();
+                slices.addLast(next);
+            }
+            recorder.getIntervalHistogramInto(scratch);
+            List.of(total, sinceTick, slices.getLast()).forEach(sum -> sum.add(scratch));
+        }
+
+        /** Valid until the next call. */
+        Histogram lastMinute(long nowNanos) {
+            drain(nowNanos);
+            scratch.reset();
+            slices.forEach(scratch::add);
+            return scratch;
+        }
+
+        private static Histogram empty() {
+            return new Histogram(NANOS_MIN, NANOS_MAX, DIGITS);
+        }
+    }
+}

@@ -1,0 +1,258 @@
+package io.kvmesh.node;
+
+import io.kvmesh.api.Admin;
+import io.kvmesh.api.Alert;
+import io.kvmesh.api.Health;
+import io.kvmesh.api.HintsInfo;
+import io.kvmesh.api.HotKey;
+import io.kvmesh.api.MemberInfo;
+import io.kvmesh.api.MemberStanding;
+import io.kvmesh.api.MemberState;
+import io.kvmesh.api.Metric;
+import io.kvmesh.api.RepairInfo;
+import io.kvmesh.api.RingInfo;
+import io.kvmesh.api.StorageInfo;
+import io.kvmesh.coordinator.Coordinator;
+import io.kvmesh.membership.ClusterView;
+import io.kvmesh.membership.Convergence;
+import io.kvmesh.metrics.CallMeter;
+import io.kvmesh.metrics.MetricList;
+import io.kvmesh.ring.Ring;
+import io.kvmesh.ring.RingMember;
+import io.kvmesh.runtime.Clock;
+import io.kvmesh.runtime.Machine;
+import io.kvmesh.transport.MessengerMetrics;
+import java.lang.management.MemoryUsage;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Set;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.function.Supplier;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+
+/** Names every metric of a member, and says where its value comes from. Immutable, safe for any thread. */
+record MemberMetrics(
+        Admin admin,
+        Supplier<ClusterView> view,
+        @Nullable Mesh mesh,
+        Coordinator coordinator,
+        CallMeter.Kinds meters,
+        Clock clock) {
+    private static final int HOT_KEYS_MAX = 10;
+
+    /** Of the disk that holds the store, as {@code df} counts. */
+    record Disk(long usedBytes, long freeBytes) {
+        double share() {
+            return usedBytes == 0 ? 0 : (double) usedBytes / (usedBytes + freeBytes);
+        }
+    }
+
+    List<Metric> gather(StorageInfo storage, Disk disk) {
+        MetricList to = new MetricList();
+        meters.all().forEach(meter -> meter.report(to));
+        to.counter("cached_reads_total", "Reads that the cache of hot keys answered.")
+                .add((double) meters.reads().cachedCalls());
+        hotKeys(to);
+        disk(to, storage, disk);
+        engine(to, storage);
+        jvm(to);
+        ring(to);
+        replication(to);
+        if (mesh != null) {
+            network(to, mesh);
+        }
+        Set<Alert.Kind> standing = admin.alerts().stream().map(Alert::kind).collect(Collectors.toSet());
+        for (Alert.Kind kind : Alert.Kind.values()) {
+            to.gauge("alert", "1 while the member itself raises this alert.")
+                    .add(standing.contains(kind) ? 1 : 0, "alert", label(kind));
+        }
+        Health.Status health = admin.health().status();
+        for (Health.Status status : Health.Status.values()) {
+            to.gauge("health", "1 for the present status of the member.")
+                    .add(status == health ? 1 : 0, "status", label(status));
+        }
+        return to.toList();
+    }
+
+    /** By rank, since keys are users' data, and each would be a series for ever. */
+    private void hotKeys(MetricList to) {
+        MetricList.Family calls = to.gauge("hot_key_calls", "Calls of the hottest keys, halved every ten seconds.");
+        List<HotKey> hot = admin.hotKeys();
+        for (int rank = 1; rank <= HOT_KEYS_MAX; rank++) {
+            calls.add(rank > hot.size() ? 0 : (double) hot.get(rank - 1).calls(), "rank", Integer.toString(rank));
+        }
+    }
+
+    private static void disk(MetricList to, StorageInfo storage, Disk disk) {
+        to.gauge("disk_used_ratio", "Share of the store's disk that anybody's files take.")
+                .add(disk.share());
+        to.gauge("disk_free_bytes", "Room that is left on the store's disk.").add((double) disk.freeBytes());
+        to.gauge("stored_bytes", "Size of the store's files.")
+                .add((double) storage.disk().sstableBytes(), "part", "tables")
+                .add((double) storage.disk().logBytes(), "part", "log");
+        to.counter("disk_written_bytes_total", "Bytes that the engine has written.")
+                .add((double) storage.writes().logBytes(), "by", "log")
+                .add((double) storage.writes().flushedBytes(), "by", "flush")
+                .add((double) storage.compactions().writtenBytes(), "by", "compaction");
+        to.counter("block_reads_total", "Blocks of tables that lookups have read.")
+                .add((double) storage.reads().cacheHitCount(), "from", "cache")
+                .add((double) storage.reads().cacheMissCount(), "from", "file");
+    }
+
+    private static void engine(MetricList to, StorageInfo storage) {
+        to.gauge("memtable_bytes", "Keys and values that are in no table yet.")
+                .add((double) storage.memory().memtableBytes());
+        to.counter("flushes_total", "Memtables that became tables.")
+                .add((double) storage.writes().flushCount());
+        to.counter("write_stall_seconds_total", "Time for which writes were held back for the disk.")
+                .add(storage.writes().stallNanos() / 1e9);
+        List<Integer> levels = storage.disk().sstableCountPerLevel();
+        for (int level = 0; level < Math.max(1, levels.size()); level++) {
+            to.gauge("sstables", "Tables by level.")
+                    .add(level < levels.size() ? levels.get(level) : 0, "level", Integer.toString(level));
+        }
+        to.gauge("damaged_sstables", "Tables with keys that cannot be read.")
+                .add((double) storage.disk().damagedSstableCount());
+        StorageInfo.Compactions merges = storage.compactions();
+        to.gauge("compaction_pending_bytes", "What the merges that are due would read.")
+                .add((double) merges.pendingBytes());
+        to.counter("compaction_read_bytes_total", "Size of the tables that were merged.")
+                .add((double) merges.readBytes());
+        to.counter("compactions_total", "Merges that have ended.")
+                .add((double) merges.finishedCount(), "result", "done")
+                .add((double) merges.failedCount(), "result", "failed");
+        StorageInfo.Reads reads = storage.reads();
+        to.counter("bloom_checks_total", "Questions to bloom filters.").add((double) reads.bloomCheckCount());
+        to.counter("bloom_false_positives_total", "Keys that a filter let pass and its table lacks.")
+                .add((double) reads.bloomFalsePositiveCount());
+        to.gauge("bloom_false_positive_ratio", "Share of absent keys that filters let pass.")
+                .add(reads.bloomFalsePositiveRate());
+    }
+
+    private static void jvm(MetricList to) {
+        for (Machine.Pauses pauses : Machine.pauses()) {
+            to.counter("gc_pauses_total", "Pauses of the JVM's collector.")
+                    .add((double) pauses.count(), "collector", pauses.collector());
+            to.counter("gc_pause_seconds_total", "Time in pauses of the JVM's collector.")
+                    .add(pauses.millis() / 1e3, "collector", pauses.collector());
+        }
+        MemoryUsage heap = Machine.heap();
+        to.gauge("heap_used_bytes", "Heap of the whole JVM that is in use.").add((double) heap.getUsed());
+    }
+
+    private void ring(MetricList to) {
+        List<MemberInfo> seated = admin.members().stream()
+                .filter(member -> member.standing() != MemberStanding.NONE)
+                .toList();
+        for (MemberState state : MemberState.values()) {
+            to.gauge("members", "Members of the ring by state.")
+                    .add(
+                            (double) seated.stream()
+                                    .filter(member -> member.state() == state)
+                                    .count(),
+                            "state",
+                            label(state));
+        }
+        seated.forEach(member -> to.gauge("member_up", "1 while this member takes that one for alive.")
+                .add(member.state() == MemberState.ALIVE ? 1 : 0, "member", member.id(), "address", member.address()));
+        RingInfo info = admin.ring();
+        to.gauge("partitions_short", "Partitions with too few living replicas.")
+                .add(info.underReplicated(), "of", "copies")
+                .add(info.withoutQuorum(), "of", "quorum")
+                .add(info.unreachable(), "of", "any");
+        ClusterView current = view.get();
+        to.gauge("held_ratio", "Share of all partitions that this member holds.")
+                .add((double) current.ring().held(current.self()) / info.partitions());
+        to.gauge("imbalance_ratio", "Partitions of the fullest member, to its share by weight.")
+                .add(imbalance(current.ring()));
+    }
+
+    /** Data centres with their own number of copies are not compared with each other. */
+    private static double imbalance(Ring ring) {
+        Map<String, List<RingMember>> groups = ring.membersByNode().values().stream()
+                .filter(member -> !member.isWitness())
+                .collect(Collectors.groupingBy(
+                        member -> ring.replication().isPerDataCenter() ? member.dataCenter() : ""));
+        double worst = 1;
+        for (List<RingMember> group : groups.values()) {
+            double held =
+                    group.stream().mapToInt(member -> ring.held(member.node())).sum();
+            double weight = group.stream().mapToDouble(RingMember::weight).sum();
+            for (RingMember member : held == 0 ? List.<RingMember>of() : group) {
+                worst = Math.max(worst, ring.held(member.node()) / (held * member.weight() / weight));
+            }
+        }
+        return worst;
+    }
+
+    private void replication(MetricList to) {
+        HintsInfo hints = admin.hints();
+        long nowMillis = clock.wallMicros() / 1_000;
+        to.gauge("hints_waiting", "Writes that this member keeps for others.").add((double) hintsOf(hints));
+        to.gauge("replication_lag_seconds", "Age of the oldest write that a replica is known to lack.")
+                .add(hints.targets().stream()
+                                .mapToLong(target -> Math.max(0, nowMillis - target.oldestMillis()))
+                                .max()
+                                .orElse(0)
+                        / 1e3);
+        to.counter("hints_total", "Hints by what became of them.")
+                .add((double) hints.kept(), "event", "kept")
+                .add((double) hints.replayed(), "event", "replayed")
+                .add((double) hints.expired(), "event", "expired")
+                .add((double) hints.dropped(), "event", "dropped")
+                .add((double) hints.refused(), "event", "refused");
+        to.counter("read_repairs_total", "Newer cells that reads have sent to replicas.")
+                .add((double) coordinator.readRepairs());
+        RepairInfo repair = admin.repair();
+        to.gauge("repair_due_partitions", "Own partitions that were not compared within repairInterval.")
+                .add((double) (repair.partitions() - repair.repaired()));
+        to.counter("repairs_total", "Comparisons of one partition.")
+                .add((double) repair.completed(), "result", "complete")
+                .add((double) repair.partial(), "result", "partial")
+                .add((double) repair.failed(), "result", "failed");
+        to.counter("repaired_cells_total", "Entries that comparisons have moved.")
+                .add((double) (repair.cellsFetched() + repair.cellsPushed()));
+    }
+
+    static long hintsOf(HintsInfo hints) {
+        return hints.targets().stream().mapToLong(HintsInfo.TargetHints::count).sum();
+    }
+
+    private static void network(MetricList to, Mesh joined) {
+        ClusterView current = joined.view();
+        SortedMap<String, List<Long>> trips = new TreeMap<>();
+        joined.clocks().roundTripNanos().forEach((node, nanos) -> {
+            String dataCenter = current.dataCenterOf(node);
+            if (dataCenter != null) {
+                trips.computeIfAbsent(dataCenter, absent -> new ArrayList<>()).add(nanos);
+            }
+        });
+        trips.forEach((dataCenter, nanos) -> to.gauge(
+                        "round_trip_seconds", "Median of the last round trips to the members of a data centre.")
+                .add(nanos.stream().sorted().toList().get(nanos.size() / 2) / 1e9, "data_center", dataCenter));
+        Convergence gossip = joined.membership().convergence();
+        to.gauge(
+                        "gossip_convergence_seconds",
+                        "Time until all living members were heard to know the last state of the ring.")
+                .add(gossip.seconds());
+        to.gauge("gossip_members_behind", "Living members that are not heard to know that state yet.")
+                .add(gossip.membersBehind());
+        to.gauge("gossip_silence_seconds", "Longest time without a heartbeat of a living member.")
+                .add(gossip.silenceSeconds());
+        MessengerMetrics frames = joined.messenger().metrics();
+        to.counter("frames_total", "Frames between this member and others.")
+                .add((double) frames.framesSent(), "event", "sent")
+                .add((double) frames.framesReceived(), "event", "received")
+                .add((double) frames.droppedLate(), "event", "late")
+                .add((double) frames.droppedMalformed(), "event", "malformed")
+                .add((double) frames.refusedMessages(), "event", "refused");
+    }
+
+    private static String label(Enum<?> constant) {
+        return constant.name().toLowerCase(Locale.ROOT);
+    }
+}

@@ -1,0 +1,149 @@
+package io.kvmesh.node;
+
+import io.kvmesh.api.OverloadedException;
+import io.kvmesh.codec.ByteReader;
+import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.membership.ClusterView;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.node.Monitor.Figures;
+import io.kvmesh.replica.PeerCall;
+import io.kvmesh.replica.Refusal;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
+import io.kvmesh.runtime.Signal;
+import io.kvmesh.transport.Hello;
+import io.kvmesh.transport.PeerMessenger;
+import io.kvmesh.transport.Verb;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/** Asks the other members for their main figures, and answers them. Safe for any thread. */
+public final class MeshFigures {
+    /** Somebody looks at a page meanwhile. */
+    private static final long ANSWER_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
+
+    private static final int BYTES = 1 + 5 * Long.BYTES + Integer.BYTES;
+
+    private final Environment environment;
+    private final Supplier<ClusterView> view;
+    private final @Nullable PeerMessenger messenger;
+    private final Supplier<@Nullable Figures> own;
+
+    /**
+     * What is known of a member beyond {@link MemberInfo}.
+     *
+     * @param heldRatio its share of all partitions, as any replica
+     * @param protocol the version that this member speaks with it; 0 without a session
+     * @param figures null if it records no metrics, does not know the question, or has not answered
+     */
+    public record Report(
+            double heldRatio, int protocol, @Nullable Figures figures) {}
+
+    /** Registers the handler of its verb. The messenger is null in a store that is alone. */
+    MeshFigures(
+            Environment environment,
+            Supplier<ClusterView> view,
+            @Nullable PeerMessenger messenger,
+            Supplier<@Nullable Figures> own) {
+        this.environment = environment;
+        this.view = view;
+        this.messenger = messenger;
+        this.own = own;
+        if (messenger != null) {
+            messenger.handle(
+                    Verb.FIGURES, (request, payload) -> request.reply(put(request.newReply(BYTES), own.get())));
+        }
+    }
+
+    /** By the identities of all members. Waits for half a second at most. */
+    public Map<String, Report> gather() {
+        ClusterView current = view.get();
+        Map<NodeId, Figures> told = messenger == null ? Map.of() : ask(messenger, current);
+        Map<String, Report> reports = new TreeMap<>();
+        for (NodeId node : current.members().keySet()) {
+            double held = (double) current.ring().held(node) / current.ring().partitions();
+            reports.put(
+                    node.toString(),
+                    messenger == null || node.equals(current.self())
+                            ? new Report(held, Hello.VERSION, own.get())
+                            : new Report(held, messenger.versionWith(node), told.get(node)));
+        }
+        return reports;
+    }
+
+    private Map<NodeId, Figures> ask(PeerMessenger through, ClusterView current) {
+        List<NodeId> asked = current.members().keySet().stream()
+                .filter(node -> current.isAlive(node) && through.understands(node, Verb.FIGURES))
+                .toList();
+        Answers answers = new Answers(asked.size());
+        if (!asked.isEmpty()) {
+            long deadlineNanos = environment.clock().monotonicNanos() + ANSWER_NANOS;
+            try {
+                new PeerCall(through, deadlineNanos, answers).ask(asked, Verb.FIGURES, 0, request -> {});
+                environment.blocking().awaitInterrupted(answers, deadlineNanos);
+            } catch (OverloadedException e) {
+                // This member has more urgent questions, and is shown by itself.
+            }
+        }
+        return answers.told;
+    }
+
+    private static ByteWriter put(ByteWriter to, @Nullable Figures figures) {
+        return figures == null
+                ? to.putByte(0)
+                : to.putByte(1)
+                        .putLong(figures.storedBytes())
+                        .putLong(Double.doubleToLongBits(figures.diskUsedRatio()))
+                        .putLong(Double.doubleToLongBits(figures.callsPerSecond()))
+                        .putLong(Double.doubleToLongBits(figures.p99Seconds()))
+                        .putLong(figures.hints())
+                        .putInt(figures.alerts());
+    }
+
+    /** Fires when all have answered, or failed. */
+    private static final class Answers extends Signal implements PeerCall.Asker {
+        final Map<NodeId, Figures> told = new ConcurrentHashMap<>();
+        private final AtomicInteger awaited;
+
+        Answers(int members) {
+            awaited = new AtomicInteger(members);
+        }
+
+        @Override
+        public ReplyStatus readStatus(ByteReader answer) {
+            return answer.readUnsignedByte() == 0 ? ReplyStatus.ABSENT : ReplyStatus.CELL;
+        }
+
+        @Override
+        public void onAnswer(NodeId from, ReplyStatus status, ByteReader answer) {
+            if (status == ReplyStatus.CELL) {
+                told.put(
+                        from,
+                        new Figures(
+                                answer.readLong(),
+                                Double.longBitsToDouble(answer.readLong()),
+                                Double.longBitsToDouble(answer.readLong()),
+                                Double.longBitsToDouble(answer.readLong()),
+                                answer.readLong(),
+                                answer.readInt()));
+            }
+            countDown();
+        }
+
+        @Override
+        public void onNone(NodeId from, @Nullable Refusal refusal, String reason) {
+            countDown();
+        }
+
+        private void countDown() {
+            if (awaited.decrementAndGet() == 0) {
+                fire();
+            }
+        }
+    }
+}

@@ -1,0 +1,289 @@
+package io.kvmesh.node;
+
+import io.kvmesh.api.Alert;
+import io.kvmesh.api.HotKey;
+import io.kvmesh.api.KvConfig;
+import io.kvmesh.api.MemberStanding;
+import io.kvmesh.api.MemberState;
+import io.kvmesh.api.Metric;
+import io.kvmesh.api.RepairInfo;
+import io.kvmesh.api.StorageInfo;
+import io.kvmesh.metrics.Alerts;
+import io.kvmesh.metrics.CallMeter;
+import io.kvmesh.metrics.export.JmxMetrics;
+import io.kvmesh.metrics.export.MicrometerMetrics;
+import io.kvmesh.node.MemberMetrics.Disk;
+import io.kvmesh.runtime.Clock;
+import io.kvmesh.runtime.Job;
+import io.kvmesh.runtime.Lane;
+import java.io.IOException;
+import java.time.Instant;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.List;
+import java.util.Objects;
+import java.util.Set;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Looks at a member every two seconds: raises its alerts, and keeps five minutes of its main figures. Guarded by its
+ * own monitor.
+ */
+public final class Monitor implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(Monitor.class);
+    private static final long LOOK_NANOS = TimeUnit.SECONDS.toNanos(2);
+    private static final int POINTS_MAX = 150;
+
+    /** JMX asks for one series at a time. */
+    private static final long FRESH_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
+
+    private final KvConfig config;
+    private final Environment environment;
+    private final MemberMetrics source;
+    private final Alerts alerts;
+    private final Consumer<List<Alert>> onAlerts;
+    private final Deque<Point> points = new ArrayDeque<>();
+    private List<Metric> metrics = List.of();
+    private long metricsNanos;
+    private @Nullable Totals before;
+    private @Nullable JmxMetrics jmx;
+    private @Nullable MicrometerMetrics micrometer;
+    private boolean closed;
+
+    /** Read on threads of the transport, which must not wait for a look. */
+    private volatile @Nullable Figures figures;
+
+    /**
+     * The two seconds before one look. Writes include changes. What cannot be told, as the latency of no calls, is NaN.
+     *
+     * @param time in seconds since 1970
+     * @param hottestKeyCalls as {@link HotKey#calls()}
+     */
+    public record Point(
+            long time,
+            double readsPerSecond,
+            double writesPerSecond,
+            double failuresPerSecond,
+            double readP50Seconds,
+            double readP99Seconds,
+            double writeP99Seconds,
+            double changeP99Seconds,
+            double keyCacheHitRatio,
+            double blockCacheHitRatio,
+            long compactionPendingBytes,
+            double compactedBytesPerSecond,
+            long hints,
+            double readRepairsPerSecond,
+            double repairedCellsPerSecond,
+            long hottestKeyCalls) {}
+
+    /**
+     * What members tell each other of themselves.
+     *
+     * @param p99Seconds of the slowest of reads, writes and changes in the last minute; NaN without calls
+     * @param alerts those about the member itself, and not about others that it misses
+     */
+    public record Figures(
+            long storedBytes, double diskUsedRatio, double callsPerSecond, double p99Seconds, long hints, int alerts) {}
+
+    /** Counters of which a point has the growth. */
+    private record Totals(
+            long nanos,
+            long reads,
+            long cached,
+            long writes,
+            long failures,
+            long blockHits,
+            long blocks,
+            long compacted,
+            long readRepairs,
+            long repaired) {}
+
+    Monitor(KvConfig config, Environment environment, MemberMetrics source, Consumer<List<Alert>> onAlerts) {
+        this.config = config;
+        this.environment = environment;
+        this.source = source;
+        this.alerts = new Alerts(config.alertLimits());
+        this.onAlerts = onAlerts;
+    }
+
+    synchronized void start() {
+        String member = source.admin().nodeId();
+        jmx = JmxMetrics.register(member, this::metrics);
+        micrometer = hasMicrometer() ? new MicrometerMetrics(member) : null;
+        look();
+        environment
+                .scheduler()
+                .job(Lane.JOB, "looking at the metrics", LOOK_NANOS, this::look)
+                .runAfter(LOOK_NANOS);
+    }
+
+    private static boolean hasMicrometer() {
+        try {
+            Class.forName("io.micrometer.core.instrument.Metrics", false, Monitor.class.getClassLoader());
+            return true;
+        } catch (ClassNotFoundException e) {
+            return false;
+        }
+    }
+
+    /** After the close, the last ones. */
+    synchronized List<Metric> metrics() {
+        if (!closed && (metrics.isEmpty() || environment.clock().monotonicNanos() - metricsNanos > FRESH_NANOS)) {
+            gather(source.admin().storage(), disk());
+        }
+        return metrics;
+    }
+
+    private void gather(StorageInfo storage, Disk disk) {
+        metrics = source.gather(storage, disk);
+        metricsNanos = environment.clock().monotonicNanos();
+    }
+
+    /** The oldest first. */
+    public synchronized List<Point> history() {
+        return List.copyOf(points);
+    }
+
+    /** Null before the first look. */
+    @Nullable
+    Figures figures() {
+        return figures;
+    }
+
+    private synchronized long look() {
+        if (closed) {
+            return Job.WHEN_ASKED;
+        }
+        StorageInfo storage = source.admin().storage();
+        Disk disk = disk();
+        long hints = MemberMetrics.hintsOf(source.admin().hints());
+        Point point = point(storage, hints);
+        if (points.size() == POINTS_MAX) {
+            points.removeFirst();
+        }
+        points.addLast(point);
+        SortedMap<String, CallMeter.Latency> latencies = new TreeMap<>();
+        // A call for many keys may take long with nothing wrong.
+        CallMeter.Kinds meters = source.meters();
+        List.of(meters.reads(), meters.writes(), meters.changes())
+                .forEach(meter -> latencies.put(meter.kind(), meter.lastMinute()));
+        List<Alert> standing = judge(latencies, disk, storage, hints);
+        double p99Seconds = latencies.values().stream()
+                .filter(latency -> latency.calls() > 0)
+                .mapToDouble(CallMeter.Latency::p99Seconds)
+                .max()
+                .orElse(Double.NaN);
+        figures = new Figures(
+                storage.disk().totalBytes(),
+                disk.share(),
+                point.readsPerSecond + point.writesPerSecond,
+                p99Seconds,
+                hints,
+                (int) standing.stream().filter(Monitor::isOfThisMember).count());
+        if (micrometer != null) {
+            gather(storage, disk);
+            micrometer.update(metrics);
+        }
+        return LOOK_NANOS;
+    }
+
+    private static boolean isOfThisMember(Alert alert) {
+        return alert.kind() != Alert.Kind.MEMBER_UNREACHABLE && alert.kind() != Alert.Kind.HINTS_GROWING;
+    }
+
+    private List<Alert> judge(
+            SortedMap<String, CallMeter.Latency> latencies, Disk disk, StorageInfo storage, long hints) {
+        Set<String> silent = source.admin().members().stream()
+                .filter(member -> member.standing() != MemberStanding.NONE && member.state() != MemberState.ALIVE)
+                .map(member -> "member " + member.id() + " at " + member.address())
+                .collect(Collectors.toSet());
+        Clock clock = environment.clock();
+        Instant now = Instant.ofEpochMilli(clock.wallMicros() / 1_000);
+        List<Alert> standing = alerts.judge(new Alerts.Reading(
+                clock.monotonicNanos(),
+                now,
+                latencies,
+                disk.share(),
+                silent,
+                storage.compactions().pendingBytes(),
+                hints));
+        standing.stream()
+                .filter(alert -> alert.since().equals(now))
+                .forEach(alert -> LOG.warn("Alert: {}", alert.text()));
+        onAlerts.accept(standing);
+        return standing;
+    }
+
+    private Point point(StorageInfo storage, long hints) {
+        CallMeter.Kinds meters = source.meters();
+        RepairInfo repair = source.admin().repair();
+        Totals now = new Totals(
+                environment.clock().monotonicNanos(),
+                meters.reads().calls(),
+                meters.reads().cachedCalls(),
+                meters.writes().calls() + meters.changes().calls(),
+                meters.all().stream().mapToLong(CallMeter::failedCalls).sum(),
+                storage.reads().cacheHitCount(),
+                storage.reads().cacheHitCount() + storage.reads().cacheMissCount(),
+                storage.compactions().readBytes(),
+                source.coordinator().readRepairs(),
+                repair.cellsFetched() + repair.cellsPushed());
+        Totals last = Objects.requireNonNullElse(before, now);
+        before = now;
+        double seconds = Math.max(1, now.nanos - last.nanos) / 1e9;
+        CallMeter.Latency reads = meters.reads().tick();
+        meters.manyReads().tick();
+        return new Point(
+                environment.clock().wallMicros() / 1_000_000,
+                (now.reads - last.reads) / seconds,
+                (now.writes - last.writes) / seconds,
+                (now.failures - last.failures) / seconds,
+                reads.p50Seconds(),
+                reads.p99Seconds(),
+                meters.writes().tick().p99Seconds(),
+                meters.changes().tick().p99Seconds(),
+                ratio(now.cached - last.cached, now.reads - last.reads),
+                ratio(now.blockHits - last.blockHits, now.blocks - last.blocks),
+                storage.compactions().pendingBytes(),
+                (now.compacted - last.compacted) / seconds,
+                hints,
+                (now.readRepairs - last.readRepairs) / seconds,
+                (now.repaired - last.repaired) / seconds,
+                source.admin().hotKeys().stream().mapToLong(HotKey::calls).max().orElse(0));
+    }
+
+    private static double ratio(long part, long whole) {
+        return whole <= 0 ? Double.NaN : Math.max(0, Math.min(1, (double) part / whole));
+    }
+
+    /** A disk that fails is the engine's to report, and must not take the other metrics with it. */
+    private Disk disk() {
+        try {
+            return new Disk(
+                    environment.files().usedBytes(config.directory()),
+                    environment.files().usableBytes(config.directory()));
+        } catch (IOException e) {
+            LOG.debug("The disk of {} does not tell its size", config.directory(), e);
+            return new Disk(0, 0);
+        }
+    }
+
+    @Override
+    public synchronized void close() {
+        closed = true;
+        if (jmx != null) {
+            jmx.close();
+        }
+        if (micrometer != null) {
+            micrometer.close();
+        }
+    }
+}

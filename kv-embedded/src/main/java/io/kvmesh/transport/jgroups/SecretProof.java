@@ -1,0 +1,131 @@
+package io.kvmesh.transport.jgroups;
+
+import java.io.ByteArrayOutputStream;
+import java.io.DataInputStream;
+import java.io.IOException;
+import java.io.OutputStream;
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
+import java.security.GeneralSecurityException;
+import java.security.MessageDigest;
+import java.security.SecureRandom;
+import java.security.cert.Certificate;
+import java.util.Arrays;
+import java.util.List;
+import javax.crypto.Mac;
+import javax.crypto.spec.SecretKeySpec;
+import javax.net.ssl.SSLException;
+import javax.net.ssl.SSLSession;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Both ends of a new connection prove that they know a secret, as docs/formats/messages.md states it. Safe for any
+ * thread.
+ *
+ * <p>Each proof is an HMAC over a fresh number of each end, so a recording is of no use. It covers both certificates,
+ * so the holder of a third one cannot pass proofs on. The dialling end proves first, so a stranger who dials gets
+ * nothing to guess the secret from.
+ */
+final class SecretProof {
+    static final byte[] COOKIE = {'k', 'v', 's', '1'};
+
+    private static final int BYTES = 32;
+    private static final int DIALLER = 1;
+    private static final int ACCEPTOR = 2;
+    private static final String ALGORITHM = "HmacSHA256";
+
+    private final List<String> secrets;
+    private final SecureRandom random = new SecureRandom();
+
+    /** @param secrets the first is proved, and any is accepted */
+    SecretProof(List<String> secrets) {
+        this.secrets = List.copyOf(secrets);
+    }
+
+    /**
+     * @param tls null on a plain connection
+     * @throws IOException if the other end does not have the secret
+     */
+    void dial(DataInputStream in, OutputStream out, @Nullable SSLSession tls) throws IOException {
+        byte[] own = nonce();
+        out.write(
+                ByteBuffer.allocate(COOKIE.length + BYTES).put(COOKIE).put(own).array());
+        byte[] other = in.readNBytes(BYTES);
+        if (other.length < BYTES) {
+            throw new IOException("it hung up when it was asked for the shared secret; give all members one, or none");
+        }
+        byte[] terms = terms(own, other, tls, true);
+        out.write(proof(secrets.get(0), DIALLER, terms));
+        if (!MessageDigest.isEqual(read(in), proof(secrets.get(0), ACCEPTOR, terms))) {
+            throw new IOException("it has another shared secret");
+        }
+    }
+
+    /** As {@link #dial}, at the other end. */
+    void accept(DataInputStream in, OutputStream out, @Nullable SSLSession tls) throws IOException {
+        byte[] cookie = new byte[COOKIE.length];
+        in.readFully(cookie);
+        if (!Arrays.equals(cookie, COOKIE)) {
+            throw new IOException("it proves no shared secret; give all members one, or none");
+        }
+        byte[] other = read(in);
+        byte[] own = nonce();
+        out.write(own);
+        byte[] terms = terms(other, own, tls, false);
+        byte[] given = read(in);
+        for (String secret : secrets) {
+            if (MessageDigest.isEqual(given, proof(secret, DIALLER, terms))) {
+                out.write(proof(secret, ACCEPTOR, terms));
+                return;
+            }
+        }
+        // So the other end can tell a refusal from a member that has stopped.
+        out.write(new byte[BYTES]);
+        throw new IOException("it has another shared secret");
+    }
+
+    private byte[] nonce() {
+        byte[] nonce = new byte[BYTES];
+        random.nextBytes(nonce);
+        return nonce;
+    }
+
+    private static byte[] read(DataInputStream in) throws IOException {
+        byte[] bytes = new byte[BYTES];
+        in.readFully(bytes);
+        return bytes;
+    }
+
+    private static byte[] terms(byte[] ofDialler, byte[] ofAcceptor, @Nullable SSLSession tls, boolean dials)
+            throws IOException {
+        ByteArrayOutputStream terms = new ByteArrayOutputStream();
+        terms.writeBytes(ofDialler);
+        terms.writeBytes(ofAcceptor);
+        if (tls != null) {
+            Certificate[] shown = tls.getLocalCertificates();
+            if (shown == null) {
+                throw new SSLException("this member has shown no certificate that the other one asked for");
+            }
+            try {
+                byte[] own = shown[0].getEncoded();
+                byte[] other = tls.getPeerCertificates()[0].getEncoded();
+                terms.writeBytes(dials ? own : other);
+                terms.writeBytes(dials ? other : own);
+            } catch (GeneralSecurityException e) {
+                throw new SSLException("a certificate has no encoding", e);
+            }
+        }
+        return terms.toByteArray();
+    }
+
+    private static byte[] proof(String secret, int end, byte[] terms) {
+        try {
+            Mac mac = Mac.getInstance(ALGORITHM);
+            mac.init(new SecretKeySpec(secret.getBytes(StandardCharsets.UTF_8), ALGORITHM));
+            mac.update((byte) end);
+            return mac.doFinal(terms);
+        } catch (GeneralSecurityException e) {
+            throw new IllegalStateException("every JDK has " + ALGORITHM, e);
+        }
+    }
+}

@@ -1,0 +1,49 @@
+# Rules for Prometheus: the alerts that a member raises itself, with the default limits, and one for a member that is gone.
+groups:
+  - name: kvmesh
+    rules:
+      - alert: KvMeshHighLatency
+        expr: |
+          kvmesh_call_latency_seconds{quantile="0.99", kind=~"read|write|change"} > 0.05
+          and ignoring (quantile) increase(kvmesh_calls_total[1m]) >= 100
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: 'More than 1 % of the {{ $labels.kind }}s of {{ $labels.instance }} take over 50 ms'
+          description: Look for pauses of the collector, a slow disk or a slow member.
+      - alert: KvMeshDiskFull
+        expr: kvmesh_disk_used_ratio > 0.8
+        labels: {severity: critical}
+        annotations:
+          summary: 'The disk of {{ $labels.instance }} is {{ $value | humanizePercentage }} full'
+          description: Merges need room. Delete snapshots, enlarge the disk, or add members.
+      - alert: KvMeshMemberUnreachable
+        expr: min by (job, member, address) (kvmesh_member_up) == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: 'Member {{ $labels.member }} at {{ $labels.address }} is unreachable'
+          description: Start what is stopped, and replace or remove what is lost.
+      - alert: KvMeshCompactionBehind
+        expr: kvmesh_compaction_pending_bytes > 4 * 1024 ^ 3
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Merges of {{ $labels.instance }} are {{ $value | humanize1024 }}B behind'
+          description: Raise compactionBytesPerSecond, free the disk, or write less.
+      - alert: KvMeshHintsGrowing
+        expr: |
+          kvmesh_hints_waiting > kvmesh_hints_waiting offset 30s
+          and kvmesh_hints_waiting offset 30s > kvmesh_hints_waiting offset 1m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} keeps {{ $value }} hints, and ever more'
+          description: A replica is down or too slow. Bring it back before hintWindow is over, or repair it afterwards.
+      # The last member has nobody left to miss it.
+      - alert: KvMeshNotScraped
+        expr: up == 0 and on (job, instance) last_over_time(kvmesh_held_ratio[1h])
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} tells no metrics'
+          description: Its process has ended, or its HTTP port cannot be reached.

@@ -1,0 +1,52 @@
+package io.kvmesh.http;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.kvmesh.api.HttpLimits;
+import java.io.ByteArrayInputStream;
+import java.io.ByteArrayOutputStream;
+import java.io.EOFException;
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.UncheckedIOException;
+import java.net.InetAddress;
+import java.net.UnknownHostException;
+import java.nio.charset.StandardCharsets;
+import java.util.function.Function;
+
+/** A client without a socket, which has sent all that it has to say. */
+record MemoryClient(InetAddress address, InputStream in, ByteArrayOutputStream out) implements Client {
+    /** All answers to these requests, whose lines may end with a line feed alone. */
+    static String exchange(String from, String requests, Function<Request, Answer> handler) {
+        try {
+            return exchange(InetAddress.getByName(from), requests.getBytes(StandardCharsets.ISO_8859_1), handler);
+        } catch (UnknownHostException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+
+    static String exchange(InetAddress from, byte[] requests, Function<Request, Answer> handler) {
+        MemoryClient client = new MemoryClient(from, new ByteArrayInputStream(requests), new ByteArrayOutputStream());
+        Wire wire = new Wire(client, HttpLimits.DEFAULT, Http.JSON);
+        try {
+            boolean goesOn = true;
+            while (goesOn) {
+                goesOn = wire.serve(handler);
+            }
+        } catch (IOException e) {
+            assertThat(e).isInstanceOf(EOFException.class);
+        }
+        return client.out.toString(StandardCharsets.UTF_8);
+    }
+
+    @Override
+    public void await() {}
+
+    @Override
+    public void stopAwaiting() {}
+
+    @Override
+    public boolean reserve(long bytes) {
+        return true;
+    }
+}

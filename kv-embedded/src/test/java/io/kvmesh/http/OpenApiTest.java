@@ -1,0 +1,256 @@
+package io.kvmesh.http;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import io.kvmesh.KvStore;
+import io.kvmesh.api.KvConfig;
+import io.kvmesh.http.Http.Reply;
+import io.kvmesh.node.Node;
+import io.kvmesh.node.ProductionEnvironment;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Holds the document against the routes, and against what a mesh really answers on each of them. */
+@SuppressWarnings("NullAway.Init") // only one test has a store
+class OpenApiTest {
+    private static final String ADMIN = "/api/v1/admin/";
+
+    private final Set<String> called = new TreeSet<>();
+
+    @TempDir
+    Path directory;
+
+    private Map<?, ?> document;
+    private Http http;
+
+    @BeforeEach
+    void read() throws IOException {
+        try (InputStream bytes = HttpApi.class.getResourceAsStream("openapi.json")) {
+            document = (Map<?, ?>)
+                    Objects.requireNonNull(Http.JSON.parse(new String(bytes.readAllBytes(), StandardCharsets.UTF_8)));
+        }
+    }
+
+    @Test
+    void itHasEachRouteWithItsRoleAndItsParameters() {
+        KvConfig config = KvConfig.builder().directory(directory).http(0).build();
+        try (Node node = Node.open(config, ProductionEnvironment.create(config));
+                HttpApi api = HttpApi.listen(config)) {
+            api.serve(node);
+            List<String> routes =
+                    new ArrayList<>(List.of("GET " + HttpApi.LIVE + " null []", "GET " + HttpApi.READY + " null []"));
+            api.routes().stream()
+                    .filter(route -> !route.path().equals("/") && !route.path().startsWith("/console/"))
+                    .forEach(route -> routes.add(route.method() + " " + route.path() + " "
+                            + route.role().name().toLowerCase(Locale.ROOT) + " " + route.query()));
+
+            List<String> documented = new ArrayList<>();
+            operations()
+                    .forEach((name, operation) -> documented.add(name + " " + operation.get("x-role") + " "
+                            + listOf(operation.get("parameters")).stream()
+                                    .map(this::resolved)
+                                    .filter(each -> "query".equals(each.get("in")))
+                                    .map(each -> each.get("name"))
+                                    .toList()));
+            assertThat(documented).containsExactlyInAnyOrderElementsOf(routes);
+        }
+    }
+
+    @Test
+    void aMeshAnswersEachOperationAsItSaysAndDoesWhatIsAsked() {
+        try (TestMesh mesh = new TestMesh(directory, 3)) {
+            http = mesh.http(0);
+            call(200, "PUT /api/v1/types/m", "{'key':'string','value':'bytes'}");
+            call(409, "PUT /api/v1/types/m", "{'key':'string','value':'long'}");
+            List.of("/api/v1/kv", "/api/v1/maps/m").forEach(this::useEntries);
+            assertThat(mesh.http(1).get("/api/v1/maps/m/b").string("value"))
+                    .as("where the map is not open")
+                    .isEqualTo("AQ==");
+            Stream.of(
+                            "/api/v1/maps",
+                            "/api/v1/types/m",
+                            "/health",
+                            "/health/live",
+                            "/health/ready",
+                            "/metrics",
+                            "/metrics/alerts.yml",
+                            "/openapi.json")
+                    .forEach(path -> call(200, "GET " + path, ""));
+
+            assertThat(act("repair", "{'map':'m'}").string("result", "complete"))
+                    .isEqualTo("64");
+            assertThat(call(200, "GET " + ADMIN + "explain?map=m&key=b", "").at("last_repair"))
+                    .isNotNull();
+            assertThat(act("compact", "{}").string("state")).isEqualTo("done");
+            assertThat(Path.of(act("snapshots", "{'name':'s'}").string("result", "directory")))
+                    .isDirectory();
+            assertThat(act("snapshots", "{'name':'s'}").string("state")).isEqualTo("failed");
+            call(200, "DELETE " + ADMIN + "snapshots/s", "");
+            Path repository = directory.resolve("backups");
+            assertThat(act("backups", Http.JSON.text(Json.object("repository", repository.toString())))
+                            .string("result", "id"))
+                    .isEqualTo(KvStore.backups(repository).get(0).id());
+            changeTheRing(mesh);
+        }
+        assertThat(called).containsExactlyInAnyOrderElementsOf(operations().keySet());
+    }
+
+    private void useEntries(String map) {
+        String version = call(200, "PUT " + map + "/a", "{'value':'AQ==','ttl':60,'consistency':'ALL'}")
+                .string("version");
+        assertThat(call(200, "GET " + map + "/a", "").string("version")).isEqualTo(version);
+        call(304, "GET " + map + "/a", "", "If-None-Match", version);
+        call(409, "PUT " + map + "/a", "{'value':'','if_not_exists':true}");
+        String changed = call(200, "PUT " + map + "/a", "{'value':''}", "If-Match", version)
+                .string("version");
+        call(412, "DELETE " + map + "/a", "", "If-Match", version);
+        call(
+                200,
+                "POST " + map + "/batch",
+                "{'operations':[{'type':'get','key':'a'},{'type':'put','key':'b','value':'AQ=='},{'type':'get','key':'c'}]}");
+        call(200, "GET " + map + "?limit=1", "");
+        call(200, "DELETE " + map + "/a", "", "If-Match", changed);
+        call(404, "GET " + map + "/a", "");
+    }
+
+    private void changeTheRing(TestMesh mesh) {
+        call(400, "POST " + ADMIN + "remove", "{'member':'" + mesh.id(2) + "'}");
+        mesh.stores.get(2).close();
+        call(200, "PUT /api/v1/maps/m/missed", "{'value':''}");
+        await().atMost(Duration.ofMinutes(1))
+                .until(() -> call(200, "GET /health", "").each("alerts", "kind").contains("member_unreachable"));
+        assertThat(call(200, "GET " + ADMIN + "hints", "").each("targets", "member"))
+                .containsExactly(mesh.id(2));
+        assertThat(call(200, "GET " + ADMIN + "explain?map=m&key=missed", "").each("replicas", "content"))
+                .containsExactlyInAnyOrder("value", "value", "unknown");
+        Stream.of("status", "ring", "info", "history", "snapshots", "tasks")
+                .forEach(view -> call(200, "GET " + ADMIN + view, ""));
+
+        mesh.add();
+        await().until(() -> http.get(ADMIN + "status").each("members", "id").contains(mesh.id(3)));
+        assertThat(act("replace", "{'member':'" + mesh.id(2) + "','successor':'" + mesh.id(3) + "'}")
+                        .text())
+                .contains("\"done\"");
+        assertThat(mesh.stores.get(0).admin().ring().underReplicated()).isZero();
+        assertThat(act("decommission", "{}").text()).contains("\"done\"");
+        mesh.stores.get(0).close();
+        assertThat(mesh.http(3).get("/api/v1/maps/m/missed?consistency=ALL").status())
+                .isEqualTo(200);
+    }
+
+    private Reply act(String name, String body) {
+        String task = call(202, "POST " + ADMIN + name, body).header("Location");
+        return await().atMost(Duration.ofMinutes(1))
+                .until(
+                        () -> call(200, "GET " + task, ""),
+                        reply -> !reply.string("state").equals("running"));
+    }
+
+    private Reply call(int status, String line, String body, String... headers) {
+        String method = line.split(" ")[0];
+        String target = line.split(" ")[1];
+        Map.Entry<String, Map<?, ?>> operation = operations().entrySet().stream()
+                .filter(each -> (method + " " + target.split("\\?")[0])
+                        .matches(each.getKey().replaceAll("\\{\\w+}", "[^/]+")))
+                .findFirst()
+                .orElseThrow();
+        called.add(operation.getKey());
+        if (!body.isEmpty()) {
+            check(
+                    line,
+                    Http.JSON.parse(body.replace('\'', '"')),
+                    schemaIn(operation.getValue().get("requestBody"), "application/json"));
+        }
+        Reply reply = http.send(method, target, body, headers);
+        assertThat(reply.status()).as(line + ": " + reply.text()).isEqualTo(status);
+        Map<?, ?> responses = resolved(operation.getValue().get("responses"));
+        Object response = responses.get(responses.containsKey("" + status) ? "" + status : "default");
+        if (status != 304) {
+            String type = reply.header("Content-Type").split(";")[0];
+            check(line, type.equals("text/plain") ? reply.text() : reply.at(), schemaIn(response, type));
+        }
+        return reply;
+    }
+
+    private @Nullable Object schemaIn(@Nullable Object message, String type) {
+        return resolved(resolved(resolved(message).get("content")).get(type)).get("schema");
+    }
+
+    /** Stricter than the document: an answer must have no field that it does not name. */
+    private void check(String where, @Nullable Object value, @Nullable Object given) {
+        Map<?, ?> schema = resolved(given);
+        if (schema.containsKey("anyOf")) {
+            check(where, value, listOf(schema.get("anyOf")).get(value == null ? 1 : 0));
+            return;
+        }
+        if (schema.containsKey("type")) {
+            assertThat(List.<Object>copyOf(listOf(schema.get("type"))))
+                    .as(where)
+                    .containsAnyElementsOf(typesOf(value));
+        }
+        if (schema.containsKey("enum")) {
+            assertThat(value).as(where).isIn(listOf(schema.get("enum")));
+        }
+        if (schema.containsKey("items")) {
+            listOf(value).forEach(element -> check(where + "[]", element, schema.get("items")));
+        }
+        if (schema.get("properties") instanceof Map<?, ?> properties && value instanceof Map<?, ?> object) {
+            assertThat(Set.<Object>copyOf(object.keySet()))
+                    .as(where)
+                    .containsAll(listOf(schema.get("required")))
+                    .isSubsetOf(properties.keySet());
+            object.forEach((name, field) -> check(where + "." + name, field, properties.get(name)));
+        }
+    }
+
+    private static List<String> typesOf(@Nullable Object value) {
+        if (value instanceof Number) {
+            return value instanceof Long ? List.of("integer", "number") : List.of("number");
+        }
+        if (value instanceof Map<?, ?> || value instanceof List<?>) {
+            return List.of(value instanceof List<?> ? "array" : "object");
+        }
+        return List.of(value == null ? "null" : value instanceof Boolean ? "boolean" : "string");
+    }
+
+    private Map<String, Map<?, ?>> operations() {
+        Map<String, Map<?, ?>> all = new TreeMap<>();
+        resolved(document.get("paths"))
+                .forEach((path, methods) -> resolved(methods)
+                        .forEach((method, operation) ->
+                                all.put(method.toString().toUpperCase(Locale.ROOT) + " " + path, resolved(operation))));
+        return all;
+    }
+
+    private Map<?, ?> resolved(@Nullable Object part) {
+        Map<?, ?> object = (Map<?, ?>) Objects.requireNonNull(part, "a part of the document");
+        if (object.get("$ref") instanceof String reference) {
+            object = document;
+            for (String name : reference.substring(2).split("/")) {
+                object = resolved(object.get(name));
+            }
+        }
+        return object;
+    }
+
+    private static List<?> listOf(@Nullable Object value) {
+        return value == null ? List.of() : value instanceof List<?> list ? list : List.of(value);
+    }
+}
