@@ -18,6 +18,7 @@
 
   <modules>
     <module>kv-embedded</module>
+    <module>kv-cli</module>
     <module>kv-tests</module>
     <module>kv-examples</module>
   </modules>

@@ -39,6 +39,7 @@ final class Library {
         Path root = projectDirectory();
         return Stream.of(
                         "kv-embedded",
+                        "kv-cli",
                         "kv-tests",
                         "kv-tests/peers/rocksdb",
                         "kv-tests/peers/h2-mvstore",

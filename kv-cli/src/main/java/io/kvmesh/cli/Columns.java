@@ -1,0 +1,158 @@
+package io.kvmesh.cli;
+
+import io.kvmesh.http.Json;
+import java.math.BigDecimal;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Set;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * How the entries of one map lie in the columns of a CSV file, in both directions. Immutable.
+ *
+ * <p>A key is the column {@code key}. A value is the column {@code value}, or a column for each field of its class.
+ * What has parts of its own stands in its cell as JSON.
+ */
+final class Columns {
+    static final String KEY = "key";
+    static final String VALUE = "value";
+    static final String TTL = "ttl";
+
+    /** What a spreadsheet would take for a formula, behind any number of the marks that keep it a text. */
+    private static final Pattern FORMULA = Pattern.compile("'*[=+\\-@\\t\\r]");
+
+    private static final Pattern NUMBER = Pattern.compile("[-+]?(\\d+\\.?\\d*|\\.\\d+)([eE][-+]?\\d+)?");
+    private static final Pattern DECIMAL_COMMA = Pattern.compile("[-+]?\\d+,\\d+([eE][-+]?\\d+)?");
+
+    /** Reads as a fraction in one country, and as thousands in another. */
+    private static final Pattern AMBIGUOUS = Pattern.compile("[-+]?[1-9]\\d{0,2}[.,]\\d{3}");
+
+    private final Json json = new Json();
+
+    /** The kind of each column, in their order. */
+    private final Map<String, String> kinds = new LinkedHashMap<>();
+
+    private final Set<String> fields;
+
+    /** @param types as the member tells them */
+    Columns(Tree types) {
+        Map<String, Tree> ofClass = types.at(VALUE).at("fields").fields();
+        Set<String> names = Stream.concat(ofClass.keySet().stream(), Stream.of(KEY, TTL))
+                .map(Columns::folded)
+                .collect(Collectors.toSet());
+        // Where a field could be taken for another column, the value stays whole.
+        fields = names.size() == ofClass.size() + 2 ? ofClass.keySet() : Set.of();
+        kinds.put(KEY, types.at(KEY).text("kind"));
+        fields.forEach(field -> kinds.put(field, types.at(VALUE).at("fields").text(field)));
+        if (fields.isEmpty()) {
+            kinds.put(VALUE, types.at(VALUE).text("kind"));
+        }
+        kinds.put(TTL, "integer");
+    }
+
+    List<String> names() {
+        return List.copyOf(kinds.keySet());
+    }
+
+    /** The column that a cell of a header names, whatever its case and spacing; null if there is none. */
+    @Nullable
+    String named(String cell) {
+        return kinds.keySet().stream()
+                .filter(name -> folded(name).equals(folded(cell)))
+                .findFirst()
+                .orElse(null);
+    }
+
+    private static String folded(String name) {
+        return name.replaceAll("[\\s\\p{Z}_\\uFEFF-]", "").toLowerCase(Locale.ROOT);
+    }
+
+    /** The cells of an entry that a member has listed. Null is an empty cell, and an empty text is one in quotes. */
+    List<@Nullable Object> cellsOf(Tree entry) {
+        List<@Nullable Object> cells = new ArrayList<>();
+        kinds.forEach((name, kind) -> {
+            Object plain = (fields.contains(name)
+                            ? entry.at(VALUE).at(name)
+                            : entry.at(name.equals(TTL) ? "ttl_remaining" : name))
+                    .plain();
+            if (plain == null || (!kind.equals("json") && !(plain instanceof String))) {
+                cells.add(plain);
+            } else {
+                String text = kind.equals("json") ? json.text(plain) : (String) plain;
+                cells.add(FORMULA.matcher(text).lookingAt() ? "'" + text : text);
+            }
+        });
+        return cells;
+    }
+
+    /**
+     * Key, value and time to live of a row.
+     *
+     * @param decimalMark '.' or ','; 0 if the file does not tell
+     * @throws IllegalArgumentException naming the column that cannot be read
+     */
+    Map<String, @Nullable Object> entryOf(Map<String, @Nullable String> cells, char decimalMark) {
+        Map<String, @Nullable Object> plain = new LinkedHashMap<>();
+        kinds.forEach((name, kind) -> {
+            try {
+                plain.put(name, plainOf(cells.get(name), kind, decimalMark));
+            } catch (IllegalArgumentException e) {
+                throw new IllegalArgumentException("column '" + name + "': " + e.getMessage(), e);
+            }
+        });
+        Object key = plain.remove(KEY);
+        Object ttl = plain.remove(TTL);
+        if (!fields.isEmpty()) {
+            return Json.object(KEY, key, VALUE, plain, TTL, ttl);
+        }
+        // A whole value cannot be null, and spreadsheets drop the quotes of an empty text.
+        boolean isEmptyText = plain.get(VALUE) == null && "string".equals(kinds.get(VALUE));
+        return Json.object(KEY, key, VALUE, isEmptyText ? "" : plain.get(VALUE), TTL, ttl);
+    }
+
+    private @Nullable Object plainOf(@Nullable String cell, String kind, char decimalMark) {
+        if (cell == null) {
+            return null;
+        }
+        String text = cell.startsWith("'") && FORMULA.matcher(cell).lookingAt() ? cell.substring(1) : cell;
+        if (kind.equals("string")) {
+            return text;
+        }
+        String bare = text.replaceAll("^[\\s\\p{Z}]+|[\\s\\p{Z}]+$", "");
+        if (bare.isEmpty()) {
+            return null;
+        }
+        return switch (kind) {
+            case "json" -> json.parse(bare);
+            case "boolean" -> bare.toLowerCase(Locale.ROOT);
+            default -> numberOf(bare.replace('\u2212', '-'), kind, decimalMark);
+        };
+    }
+
+    /** Texts that are no numbers go on to the member, which knows NaN and says what is wrong with the rest. */
+    private static Object numberOf(String text, String kind, char decimalMark) {
+        boolean isOtherMark = decimalMark == 0 || text.indexOf(decimalMark) < 0;
+        if (AMBIGUOUS.matcher(text).matches() && (isOtherMark || kind.equals("integer"))) {
+            throw new IllegalArgumentException("'" + text
+                    + "' may be a fraction or thousands; write no marks of"
+                    + " thousands, and name the decimal mark with --decimal");
+        }
+        String pointed = decimalMark != '.' && DECIMAL_COMMA.matcher(text).matches() ? text.replace(',', '.') : text;
+        if (kind.equals("integer")
+                && pointed.matches(".*[eE].*")
+                && NUMBER.matcher(pointed).matches()) {
+            throw new IllegalArgumentException("'" + text
+                    + "' is a whole number that a spreadsheet has rounded;"
+                    + " format the column as text, and save it again");
+        }
+        return kind.equals("integer") && pointed.matches("[-+]?\\d{1,18}(\\.0*)?")
+                ? (Object) new BigDecimal(pointed).longValueExact()
+                : pointed;
+    }
+}

@@ -1,0 +1,114 @@
+package io.kvmesh.cli;
+
+import io.kvmesh.http.Json;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.io.Writer;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Objects;
+import org.apache.commons.csv.CSVFormat;
+import org.apache.commons.csv.CSVPrinter;
+import org.apache.commons.csv.QuoteMode;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Writes all entries of a map in the order of their keys. A file gets its name only when it is complete. */
+@Command(name = "export", description = "Writes all entries of a map as JSON Lines or CSV.")
+final class Export extends Entries.OfMap {
+    enum Format {
+        JSONL,
+        CSV
+    }
+
+    @Parameters(index = "1", arity = "0..1", paramLabel = "FILE", description = "Default: standard output.")
+    Path file = Path.of("-");
+
+    @Option(names = "--format", description = "csv or jsonl. Default: csv if the file's name ends so, else jsonl.")
+    @Nullable
+    Format format;
+
+    @Option(names = "--force", description = "Replace the file if there is one.")
+    boolean force;
+
+    @Override
+    public Integer call() throws IOException {
+        if (file.toString().equals("-")) {
+            write(output.out());
+            if (output.out().checkError()) {
+                throw new Failure(
+                        Failure.FAILED, "standard output was closed or is full, so the export is not complete");
+            }
+            return 0;
+        }
+        Path directory = Objects.requireNonNullElse(file.toAbsolutePath().getParent(), file);
+        if (!Files.isDirectory(directory)) {
+            throw new Failure(Failure.USAGE, "there is no directory " + directory);
+        }
+        if (Files.exists(file) && !(force && Files.isRegularFile(file))) {
+            throw new Failure(Failure.USAGE, file + " is there already; --force replaces a file");
+        }
+        Path unfinished = Files.createTempFile(directory, "kv-export", ".part");
+        try {
+            long count;
+            try (Writer text = Files.newBufferedWriter(unfinished)) {
+                // Without the mark, spreadsheets take UTF-8 for the encoding of their country.
+                text.write(isCsv() ? "\uFEFF" : "");
+                count = write(text);
+            }
+            Files.move(unfinished, file, StandardCopyOption.REPLACE_EXISTING, StandardCopyOption.ATOMIC_MOVE);
+            output.result(
+                    Json.object("map", map, "entries", count, "file", file.toString()),
+                    () -> output.line(Output.count((double) count) + (count == 1 ? " entry" : " entries")
+                            + " written to " + file + "."));
+            return 0;
+        } finally {
+            Files.deleteIfExists(unfinished);
+        }
+    }
+
+    private boolean isCsv() {
+        return format == null ? file.toString().toLowerCase(Locale.ROOT).endsWith(".csv") : format == Format.CSV;
+    }
+
+    private long write(Writer text) throws IOException {
+        Columns columns = new Columns(types());
+        CSVPrinter csv = isCsv()
+                ? new CSVPrinter(
+                        text,
+                        CSVFormat.RFC4180
+                                .builder()
+                                .setQuoteMode(QuoteMode.NON_NUMERIC)
+                                .get())
+                : null;
+        if (csv != null) {
+            text.write(String.join(",", columns.names()) + "\r\n");
+        }
+        return walk(Long.MAX_VALUE, entry -> {
+            try {
+                if (csv == null) {
+                    text.write(output.json.text(lineOf(entry)) + "\n");
+                } else {
+                    csv.printRecord(columns.cellsOf(entry));
+                }
+            } catch (IOException e) {
+                throw new UncheckedIOException(e);
+            }
+        });
+    }
+
+    private static Object lineOf(Tree entry) {
+        Map<String, @Nullable Object> line = Json.object(
+                Columns.KEY,
+                entry.at("key").plain(),
+                Columns.VALUE,
+                entry.at("value").plain());
+        line.compute(Columns.TTL, (name, none) -> entry.at("ttl_remaining").plain());
+        return line;
+    }
+}

@@ -1,0 +1,185 @@
+package io.kvmesh.cli;
+
+import io.kvmesh.http.Json;
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.OutputStream;
+import java.io.UncheckedIOException;
+import java.nio.charset.CharacterCodingException;
+import java.nio.charset.Charset;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/**
+ * Writes the entries of a file into a map. The file is read twice: first the member checks every entry, so a file with
+ * a mistake changes nothing.
+ */
+@Command(
+        name = "import",
+        description = "Writes the entries of a file of JSON Lines or CSV. A file with a mistake changes nothing.")
+final class Import extends Entries.OfMap {
+    private static final int BATCH_ENTRIES = 1_000;
+    private static final int BATCH_CHARS = 1 << 19;
+    private static final int ATTEMPTS_MAX = 8;
+
+    @Parameters(index = "1", paramLabel = "FILE", description = "- for standard input.")
+    Path file = Path.of("");
+
+    @Option(names = "--format", description = "csv or jsonl. Default: by what the file begins with.")
+    Export.@Nullable Format format;
+
+    @Option(names = "--encoding", description = "Default: UTF-8 or UTF-16 if it is that, else windows-1252.")
+    @Nullable
+    Charset encoding;
+
+    @Option(names = "--decimal", paramLabel = "MARK", description = "The decimal mark of numbers in CSV: . or ,")
+    char decimalMark;
+
+    @Option(names = "--dry-run", description = "Only check the file.")
+    boolean dryRun;
+
+    private final List<Map<String, @Nullable Object>> batch = new ArrayList<>();
+    private final List<Long> lines = new ArrayList<>();
+    private long batchChars;
+    private long count;
+
+    @Override
+    public Integer call() throws IOException {
+        if (decimalMark != 0 && decimalMark != '.' && decimalMark != ',') {
+            throw new Failure(Failure.USAGE, "--decimal '" + decimalMark + "' must be . or ,");
+        }
+        Columns columns = new Columns(types());
+        boolean isStandardInput = file.toString().equals("-");
+        if (!isStandardInput && Files.isRegularFile(file)) {
+            return importFrom(file, file.toString(), columns);
+        }
+        // A pipe can be read only once.
+        Path copy = Files.createTempFile("kv-import", null);
+        try {
+            try (OutputStream to = Files.newOutputStream(copy);
+                    InputStream from = isStandardInput ? System.in : Files.newInputStream(file)) {
+                from.transferTo(to);
+            } catch (IOException e) {
+                throw Kv.unreadable(file, e);
+            }
+            return importFrom(copy, isStandardInput ? "standard input" : file.toString(), columns);
+        } finally {
+            Files.delete(copy);
+        }
+    }
+
+    private int importFrom(Path readable, String name, Columns columns) {
+        try {
+            EntryFile source = new EntryFile(readable, name, encoding);
+            if (encoding == null && !source.charset().name().startsWith("UTF")) {
+                output.note(
+                        name + " is not UTF-8, and is read as " + source.charset() + "; --encoding names another one");
+            }
+            boolean isJson = format == null ? source.looksLikeJson() : format == Export.Format.JSONL;
+            long total = pass(source, isJson ? null : columns, -1);
+            if (!dryRun) {
+                write(source, isJson ? null : columns, total);
+            }
+            output.result(
+                    Json.object("map", map, "entries", total, "written", !dryRun),
+                    () -> output.line(Output.count((double) total) + (total == 1 ? " entry " : " entries ")
+                            + (dryRun ? "would be written" : "written") + " to map '" + map + "'."));
+            return 0;
+        } catch (IOException | UncheckedIOException e) {
+            IOException cause = e instanceof UncheckedIOException wrapped
+                    ? Objects.requireNonNull(wrapped.getCause())
+                    : (IOException) e;
+            throw cause instanceof CharacterCodingException
+                    ? new Failure(
+                            Failure.USAGE,
+                            name + " is not in the encoding that it seems to have; name it with --encoding")
+                    : Kv.unreadable(file, cause);
+        }
+    }
+
+    private void write(EntryFile source, @Nullable Columns columns, long total) throws IOException {
+        try {
+            pass(source, columns, total);
+        } catch (Failure e) {
+            throw new Failure(
+                    e.exitCode == Failure.USAGE ? Failure.FAILED : e.exitCode,
+                    e.getMessage() + "; at least the first " + count + " of " + total
+                            + " entries are written, and importing again is safe");
+        }
+    }
+
+    /**
+     * Goes through the file, and returns how many entries it has.
+     *
+     * @param columns null for JSON Lines
+     * @param total negative while the entries are only checked
+     */
+    private long pass(EntryFile source, @Nullable Columns columns, long total) throws IOException {
+        count = 0;
+        EntryFile.Reading reading = (line, entry) -> {
+            entry.put("type", "put");
+            batch.add(entry);
+            lines.add(line);
+            batchChars += output.json.text(entry).length();
+            if (batch.size() == BATCH_ENTRIES || batchChars >= BATCH_CHARS) {
+                flush(source, total);
+            }
+        };
+        if (columns == null) {
+            source.readJsonLines(reading);
+        } else {
+            source.readCsv(columns, decimalMark, reading);
+        }
+        flush(source, total);
+        return count;
+    }
+
+    private void flush(EntryFile source, long total) {
+        for (int attempt = 1; !send(source, total < 0, attempt == ATTEMPTS_MAX); attempt++) {
+            LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(50L << attempt));
+        }
+        count += batch.size();
+        batch.clear();
+        lines.clear();
+        batchChars = 0;
+        output.progress(Output.count((double) count)
+                + (total < 0
+                        ? " entries are checked"
+                        : " of " + Output.count((double) total) + " entries are written"));
+    }
+
+    /** Whether all is done. A batch is repeated as a whole, so that the last row of a key stays the one that counts. */
+    private boolean send(EntryFile source, boolean onlyChecks, boolean isLast) {
+        try {
+            member.send(
+                            "POST",
+                            path() + "/batch",
+                            Json.object("operations", batch, "consistency", levelName(), "dry_run", onlyChecks))
+                    .list("results")
+                    .forEach(Entries.OfMap::requireDone);
+            return true;
+        } catch (Failure e) {
+            if (!e.answer.at("operation").isMissing()) {
+                throw source.wrong(lines.get((int) e.answer.number("operation")), reasonOf(e));
+            }
+            if (e.answer.text("error").equals("body_too_large")) {
+                throw source.wrong(lines.get(lines.size() - 1), "the entry is too large: " + e.getMessage());
+            }
+            if (isLast || e.exitCode != Failure.UNREACHABLE) {
+                throw e;
+            }
+            output.note("trying again: " + e.getMessage());
+            return false;
+        }
+    }
+}

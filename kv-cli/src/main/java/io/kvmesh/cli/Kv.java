@@ -1,0 +1,196 @@
+package io.kvmesh.cli;
+
+import io.kvmesh.api.InvalidConfigException;
+import io.kvmesh.api.KvException;
+import io.kvmesh.http.Json;
+import java.io.BufferedWriter;
+import java.io.FileDescriptor;
+import java.io.FileOutputStream;
+import java.io.IOException;
+import java.io.OutputStreamWriter;
+import java.io.PrintWriter;
+import java.io.UncheckedIOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.AccessDeniedException;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.concurrent.Callable;
+import java.util.stream.Stream;
+import picocli.AutoComplete;
+import picocli.CommandLine;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.ParameterException;
+import picocli.CommandLine.ScopeType;
+
+/** The entry of {@code kv.jar}: which verbs there are, and how errors are told. */
+@Command(
+        name = "kv",
+        description = "Looks at a KvMesh member, and acts on it, through its HTTP port.",
+        synopsisSubcommandLabel = "COMMAND",
+        usageHelpWidth = 110,
+        exitCodeListHeading = "%nExit codes:%n",
+        exitCodeList = {
+            "0:Done.",
+            "1:The answer is no: no such key, not healthy, not all repaired, damaged files.",
+            "2:Arguments or input are wrong. Nothing was changed.",
+            "3:The member cannot be reached, or cannot serve at present.",
+            "4:The token is missing or wrong, or its role is too low.",
+            "5:The work has failed."
+        })
+public final class Kv {
+    private static final List<Class<?>> VERBS = List.of(
+            Views.Status.class,
+            Views.Ring.class,
+            Views.Info.class,
+            Views.Hints.class,
+            Views.Top.class,
+            Views.Explain.class,
+            Entries.Maps.class,
+            Entries.Create.class,
+            Entries.Get.class,
+            Entries.Put.class,
+            Entries.Delete.class,
+            Entries.Scan.class,
+            Export.class,
+            Import.class,
+            Acts.Repair.class,
+            Acts.Compact.class,
+            Acts.Decommission.class,
+            Acts.Replace.class,
+            Acts.Remove.class,
+            Acts.Snapshot.class,
+            Acts.Backup.class,
+            Directories.Restore.class,
+            Directories.Verify.class,
+            Serve.class,
+            Completion.class);
+
+    @Option(
+            names = {"-h", "--help"},
+            usageHelp = true,
+            scope = ScopeType.INHERIT,
+            description = "Show this help.")
+    boolean help;
+
+    private Kv() {}
+
+    /** A verb that talks to a member. */
+    abstract static class Remote implements Callable<Integer> {
+        @Mixin
+        final Member member = new Member();
+
+        @Mixin
+        final Output output = new Output();
+    }
+
+    @Command(name = "completion", description = "Prints a script for bash and zsh: source <(kv completion)")
+    static final class Completion implements Runnable {
+        @Mixin
+        final Output output = new Output();
+
+        @Override
+        public void run() {
+            String script = AutoComplete.bash("kv", verbs());
+            output.result(Json.object("script", script), () -> output.out().print(script));
+        }
+    }
+
+    private static CommandLine verbs() {
+        CommandLine line = new CommandLine(new Kv());
+        VERBS.forEach(line::addSubcommand);
+        return line;
+    }
+
+    public static void main(String[] arguments) {
+        // Not System.out: that hides a full disk or a closed pipe, and has the encoding of the platform.
+        System.exit(run(writerOf(FileDescriptor.out), writerOf(FileDescriptor.err), arguments));
+    }
+
+    private static PrintWriter writerOf(FileDescriptor stream) {
+        return new PrintWriter(
+                new BufferedWriter(new OutputStreamWriter(new FileOutputStream(stream), StandardCharsets.UTF_8)));
+    }
+
+    /** Returns the exit code. */
+    static int run(PrintWriter out, PrintWriter err, String... arguments) {
+        CommandLine line = verbs();
+        boolean asJson = List.of(arguments).contains("--json");
+        // A key may begin with @, and is no file of arguments then.
+        int exitCode = line.setExpandAtFiles(false)
+                .setCaseInsensitiveEnumValuesAllowed(true)
+                .setUsageHelpWidth(110)
+                .setUsageHelpLongOptionsMaxWidth(30)
+                .setOut(out)
+                .setErr(err)
+                .setParameterExceptionHandler(
+                        (e, given) -> given.length == 0 ? usage(line) : tell(wrongArguments(e), line, asJson))
+                .setExecutionExceptionHandler((e, command, parsed) -> tell(failureOf(e), line, asJson))
+                .setExecutionStrategy(parsed -> {
+                    if (Stream.of(arguments).anyMatch(argument -> argument.indexOf('\uFFFD') >= 0)) {
+                        throw new ParameterException(
+                                line, "an argument has characters that the locale does not know; set LC_ALL=C.UTF-8");
+                    }
+                    return new CommandLine.RunLast().execute(parsed);
+                })
+                .execute(arguments);
+        out.flush();
+        err.flush();
+        return exitCode;
+    }
+
+    private static int usage(CommandLine line) {
+        line.usage(line.getErr());
+        return Failure.USAGE;
+    }
+
+    private static Failure wrongArguments(ParameterException e) {
+        List<String> near =
+                e instanceof CommandLine.UnmatchedArgumentException unknown ? unknown.getSuggestions() : List.of();
+        return new Failure(
+                Failure.USAGE,
+                e.getMessage() + (near.isEmpty() ? "" : "; did you mean " + near.get(0) + "?") + " ('"
+                        + e.getCommandLine().getCommandSpec().qualifiedName() + " --help' tells more)");
+    }
+
+    private static Failure failureOf(Exception e) throws Exception {
+        if (e instanceof Failure known) {
+            return known;
+        }
+        if (e instanceof IllegalArgumentException || e instanceof InvalidConfigException) {
+            return new Failure(Failure.USAGE, String.valueOf(e.getMessage()));
+        }
+        if (e instanceof KvException) {
+            return new Failure(Failure.FAILED, String.valueOf(e.getMessage()));
+        }
+        if (e instanceof IOException || e instanceof UncheckedIOException) {
+            return new Failure(Failure.FAILED, e.toString());
+        }
+        throw e;
+    }
+
+    private static int tell(Failure failure, CommandLine line, boolean asJson) {
+        if (asJson) {
+            line.getOut()
+                    .println(new Json()
+                            .text(Json.object(
+                                    "status",
+                                    "error",
+                                    "message",
+                                    failure.getMessage(),
+                                    "exit_code",
+                                    failure.exitCode)));
+        }
+        line.getErr().println("kv: " + Output.visible(String.valueOf(failure.getMessage())));
+        return failure.exitCode;
+    }
+
+    static Failure unreadable(Path file, IOException e) {
+        String reason = e instanceof NoSuchFileException
+                ? "there is no such file"
+                : e instanceof AccessDeniedException ? "permission denied" : e.getMessage();
+        return new Failure(Failure.USAGE, file + " cannot be read: " + reason);
+    }
+}

@@ -1,0 +1,172 @@
+package io.kvmesh.cli;
+
+import io.kvmesh.http.Json;
+import java.io.IOException;
+import java.net.ConnectException;
+import java.net.URI;
+import java.net.URLEncoder;
+import java.net.http.HttpClient;
+import java.net.http.HttpRequest;
+import java.net.http.HttpResponse;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Map;
+import java.util.StringJoiner;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
+import javax.net.ssl.SSLException;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Option;
+
+/** The HTTP port of the member that a command talks to. Confined to one thread. */
+final class Member {
+    private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(5);
+    private static final Duration ANSWER_TIMEOUT = Duration.ofMinutes(2);
+    private static final long LOOK_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
+
+    private final Json json = new Json();
+
+    @Option(
+            names = {"-u", "--url"},
+            defaultValue = "${env:KV_URL:-http://127.0.0.1:8080}",
+            description = "The member's HTTP address. Default: KV_URL, or http://127.0.0.1:8080.")
+    private String url = "";
+
+    @Option(
+            names = "--token-file",
+            paramLabel = "FILE",
+            description = "Has the token. Default: the variable KV_TOKEN has it.")
+    private @Nullable Path tokenFile;
+
+    @Option(
+            names = "--ca-cert",
+            paramLabel = "PEM",
+            defaultValue = "${env:KV_CA_CERT}",
+            description = "The certificates to trust. Default: KV_CA_CERT, or those of the JDK.")
+    private @Nullable Path authorities;
+
+    private @Nullable HttpClient client;
+    private @Nullable String token;
+
+    /** For a path or a query. */
+    static String escaped(String text) {
+        return URLEncoder.encode(text, StandardCharsets.UTF_8).replace("+", "%20");
+    }
+
+    /** Without the values that are null. */
+    static String query(Map<String, @Nullable Object> parameters) {
+        StringJoiner query = new StringJoiner("&", "?", "").setEmptyValue("");
+        parameters.forEach((name, value) -> {
+            if (value != null) {
+                query.add(name + "=" + escaped(value.toString()));
+            }
+        });
+        return query.toString();
+    }
+
+    /** @param path behind {@code /api/v1/} */
+    Tree get(String path) {
+        return send("GET", path, null);
+    }
+
+    /** @throws Failure unless the member answers with success */
+    Tree send(String method, String path, @Nullable Object body) {
+        HttpClient connected = client();
+        HttpRequest.Builder request = HttpRequest.newBuilder(URI.create(base() + "/api/v1/" + path))
+                .timeout(ANSWER_TIMEOUT)
+                .header("Content-Type", "application/json")
+                .method(
+                        method,
+                        body == null
+                                ? HttpRequest.BodyPublishers.noBody()
+                                : HttpRequest.BodyPublishers.ofString(json.text(body)));
+        if (token != null) {
+            request.header("Authorization", "Bearer " + token);
+        }
+        try {
+            return answerOf(connected.send(request.build(), HttpResponse.BodyHandlers.ofString()));
+        } catch (ConnectException e) {
+            throw new Failure(
+                    Failure.UNREACHABLE,
+                    "no member listens at " + url + "; start one with http(port), or name another with --url");
+        } catch (SSLException e) {
+            throw new Failure(
+                    Failure.UNREACHABLE,
+                    "TLS with " + url + " fails: " + e.getMessage() + "; --ca-cert names the authority to trust");
+        } catch (IOException e) {
+            throw new Failure(
+                    Failure.UNREACHABLE,
+                    url + " gave no answer (" + e.getMessage()
+                            + "); is it the member's HTTP port, and https if that has TLS?");
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new Failure(Failure.FAILED, "interrupted");
+        }
+    }
+
+    private Tree answerOf(HttpResponse<String> response) {
+        int status = response.statusCode();
+        Tree answer;
+        try {
+            answer = new Tree(json.parse(response.body()));
+        } catch (IllegalArgumentException e) {
+            throw new Failure(Failure.UNREACHABLE, url + " answers " + status + ", and not as a member does");
+        }
+        if (status < 300) {
+            return answer;
+        }
+        if (status == 401) {
+            throw new Failure(
+                    Failure.DENIED,
+                    token == null
+                            ? "the member needs a token; set KV_TOKEN, or use --token-file"
+                            : "the member does not know this token");
+        }
+        int exitCode = switch (status) {
+            case 400, 404, 413, 431 -> Failure.USAGE;
+            case 403 -> Failure.DENIED;
+            case 503, 504 -> Failure.UNREACHABLE;
+            default -> Failure.FAILED;
+        };
+        throw new Failure(exitCode, answer.text("message").replace("/api/v1/maps lists", "'kv maps' lists"), answer);
+    }
+
+    /** Begins a task of an administrator, shows its progress, and returns its result. The task goes on without this. */
+    Tree run(String act, Map<String, @Nullable Object> arguments, Output output) {
+        Tree task = send("POST", "admin/" + act, arguments);
+        long beganNanos = System.nanoTime();
+        while (task.text("state").equals("running")) {
+            long tookNanos = System.nanoTime() - beganNanos;
+            output.progress(TimeUnit.NANOSECONDS.toSeconds(tookNanos) + " s: " + task.text("progress"));
+            LockSupport.parkNanos(Math.min(LOOK_NANOS, tookNanos + LOOK_NANOS / 20));
+            task = get("admin/tasks/" + task.text("id"));
+        }
+        if (task.text("state").equals("failed")) {
+            throw new Failure(Failure.FAILED, task.text("message"));
+        }
+        return task.at("result");
+    }
+
+    private String base() {
+        String base = (url.contains("://") ? url : "http://" + url).replaceFirst("/+$", "");
+        if (!base.matches("https?://(\\[[0-9a-fA-F:]+]|[A-Za-z0-9.-]+)(:\\d{1,5})?(/[\\w./-]*)?")
+                || url.matches("\\d+")) {
+            throw new Failure(Failure.USAGE, "--url '" + url + "' must be as http://127.0.0.1:8080");
+        }
+        return base;
+    }
+
+    private HttpClient client() {
+        if (client == null) {
+            token = tokenFile == null ? System.getenv("KV_TOKEN") : Secrets.line(tokenFile);
+            if (token != null && !token.matches("[!-~]*")) {
+                throw new Failure(Failure.USAGE, "a token has only visible ASCII characters");
+            }
+            HttpClient.Builder builder =
+                    HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).connectTimeout(CONNECT_TIMEOUT);
+            client = (authorities == null ? builder : builder.sslContext(Secrets.context(null, authorities))).build();
+        }
+        return client;
+    }
+}

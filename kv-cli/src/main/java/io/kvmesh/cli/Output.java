@@ -1,0 +1,119 @@
+package io.kvmesh.cli;
+
+import io.kvmesh.http.Json;
+import java.io.PrintWriter;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Locale;
+import java.util.Objects;
+import java.util.concurrent.TimeUnit;
+import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Spec;
+
+/**
+ * What a command prints: its result on standard output, for people or as JSON, and its progress on standard error.
+ * Confined to one thread.
+ */
+final class Output {
+    private static final long PROGRESS_NANOS = TimeUnit.SECONDS.toNanos(1);
+    private static final Pattern CONTROL = Pattern.compile("[\\p{Cc}\\u2028\\u2029\\u202a-\\u202e\\u2066-\\u2069]");
+
+    final Json json = new Json();
+
+    @Option(names = "--json", description = "Print the result, or the error, as one line of JSON.")
+    boolean asJson;
+
+    @Spec(Spec.Target.MIXEE)
+    private @Nullable CommandSpec command;
+
+    private long progressNanos = System.nanoTime();
+
+    PrintWriter out() {
+        return Objects.requireNonNull(command).commandLine().getOut();
+    }
+
+    /** Prints JSON if that is asked for, and else runs what prints for people. */
+    void result(@Nullable Object plain, Runnable forPeople) {
+        if (asJson) {
+            out().println(json.text(plain));
+        } else {
+            forPeople.run();
+        }
+        out().flush();
+    }
+
+    void line(String text) {
+        out().println(visible(text));
+    }
+
+    void note(String text) {
+        PrintWriter err = Objects.requireNonNull(command).commandLine().getErr();
+        err.println(visible(text));
+        err.flush();
+    }
+
+    /** At most once a second, so work that is quick says nothing. */
+    void progress(String text) {
+        if (System.nanoTime() - progressNanos >= PROGRESS_NANOS) {
+            progressNanos = System.nanoTime();
+            note(text);
+        }
+    }
+
+    /** The first row is the head. */
+    void table(List<List<String>> rows) {
+        int[] widths = new int[rows.get(0).size()];
+        rows.forEach(row -> Arrays.setAll(
+                widths, i -> Math.max(widths[i], visible(row.get(i)).length())));
+        for (List<String> row : rows) {
+            StringBuilder line = new StringBuilder();
+            for (int i = 0; i < widths.length; i++) {
+                String cell = visible(row.get(i));
+                line.append(cell).append(" ".repeat(widths[i] - cell.length() + 2));
+            }
+            out().println(line.toString().stripTrailing());
+        }
+    }
+
+    /** A text as it is, and anything else as JSON. */
+    String shown(Tree value) {
+        return value.plain() instanceof String text ? text : json.text(value.plain());
+    }
+
+    /** Keys and values must not move the cursor of a terminal, or begin lines. */
+    static String visible(String text) {
+        return CONTROL.matcher(text)
+                .replaceAll(found -> String.format(
+                        Locale.ROOT, "\\\\u%04x", (int) found.group().charAt(0)));
+    }
+
+    static String count(double value) {
+        return Double.isNaN(value) ? "-" : String.format(Locale.ROOT, "%,.0f", value);
+    }
+
+    static String percent(double share) {
+        return Double.isNaN(share) ? "-" : String.format(Locale.ROOT, "%.1f%%", 100 * share);
+    }
+
+    static String bytes(double value) {
+        return scaled(value, 1_024, "B", "KiB", "MiB", "GiB", "TiB");
+    }
+
+    static String seconds(double value) {
+        return scaled(value * 1e6, 1_000, "us", "ms", "s");
+    }
+
+    private static String scaled(double value, int step, String... units) {
+        int unit = 0;
+        double rest = value;
+        for (; rest >= step && unit < units.length - 1; unit++) {
+            rest /= step;
+        }
+        return Double.isNaN(value)
+                ? "-"
+                : String.format(Locale.ROOT, unit == 0 ? "%.0f %s" : "%.1f %s", rest, units[unit]);
+    }
+}

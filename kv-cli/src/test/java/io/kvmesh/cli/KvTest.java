@@ -1,0 +1,292 @@
+package io.kvmesh.cli;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.kvmesh.KvStore;
+import io.kvmesh.api.AlertLimits;
+import io.kvmesh.api.KvMap;
+import io.kvmesh.http.Json;
+import java.io.IOException;
+import java.io.PrintWriter;
+import java.io.StringWriter;
+import java.net.URI;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestInstance;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.Arguments;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.MethodSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** The verbs against a store that is alone. What they do to a mesh is that of the HTTP API. */
+@TestInstance(TestInstance.Lifecycle.PER_CLASS)
+class KvTest {
+    private static final String CLEAN = """
+            key,name,people,area,coastal,twins
+            1,Zürich,421878,87.88,false,"[""Kunming""]"
+            2,"São Paulo, SP",11451999,1521.11,false,
+            """;
+
+    private static final Map<Long, City> CITIES = Map.of(
+            1L,
+            new City("Zürich", 421_878, 87.88, false, List.of("Kunming")),
+            2L,
+            new City("São Paulo, SP", 11_451_999, 1_521.11, false, null));
+
+    private final AtomicInteger numbers = new AtomicInteger();
+    private Path directory;
+    private KvStore store;
+
+    record City(
+            @Nullable String name,
+            int people,
+            double area,
+            boolean coastal,
+            @Nullable List<String> twins) {}
+
+    private record Run(int exitCode, String out, String err) {}
+
+    @BeforeAll
+    void open(@TempDir Path temporary) {
+        directory = temporary;
+        store = KvStore.builder()
+                .directory(directory.resolve("data"))
+                .register(City.class)
+                .partitions(16)
+                .http(0)
+                .alertLimits(new AlertLimits(Duration.ofMinutes(1), 1, Duration.ofMinutes(1), 1L << 30))
+                .open();
+    }
+
+    @AfterAll
+    void close() {
+        store.close();
+    }
+
+    private static Run alone(Object... arguments) {
+        StringWriter out = new StringWriter();
+        StringWriter err = new StringWriter();
+        int exitCode = Kv.run(
+                new PrintWriter(out),
+                new PrintWriter(err),
+                Stream.of(arguments).map(String::valueOf).toArray(String[]::new));
+        return new Run(exitCode, out.toString(), err.toString());
+    }
+
+    private Run kv(Object... arguments) {
+        return alone(Stream.concat(
+                        Stream.of(arguments),
+                        Stream.of("--url", store.httpAddress().orElseThrow()))
+                .toArray());
+    }
+
+    private String done(Object... arguments) {
+        Run run = kv(arguments);
+        assertThat(run.exitCode).as(run.err).isZero();
+        return run.out;
+    }
+
+    private KvMap<Long, City> newCities() {
+        return store.map("cities-" + numbers.incrementAndGet(), Long.class, City.class);
+    }
+
+    private Path fileOf(byte[] bytes) throws IOException {
+        return Files.write(directory.resolve("file-" + numbers.incrementAndGet()), bytes);
+    }
+
+    @Test
+    void entriesAreWrittenReadAndListed() {
+        done("create", "counts", "--value", "long");
+        String version = done("put", "counts", "@a/b c", "7", "--ttl", "60").strip();
+        done("put", "counts", "z\033[2J\n", "8");
+
+        assertThat(done("get", "counts", "@a/b c")).isEqualToIgnoringNewLines("7");
+        assertThat(done("get", "counts", "@a/b c", "--json")).contains("\"value\":7", version);
+        assertThat(done("scan", "counts").lines()).containsExactly("@a/b c\t7", "z\\u001b[2J\\u000a\t8");
+        assertThat(done("scan", "counts", "--reverse", "-n", "1", "--json").lines())
+                .singleElement()
+                .asString()
+                .contains("\"value\":8");
+        assertThat(done("explain", "counts", "@a/b c")).contains(version, "returns the newest value");
+        assertThat(kv("put", "counts", "@a/b c", "9", "--if-not-exists").exitCode)
+                .isEqualTo(Failure.NO);
+        done("delete", "counts", "@a/b c");
+        assertThat(kv("get", "counts", "@a/b c").exitCode).isEqualTo(Failure.NO);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"status", "ring", "info", "hints", "maps", "top -n 1", "compact", "snapshot"})
+    void withJsonAVerbPrintsOneObject(String verb) {
+        store.map("any", String.class, String.class);
+        done((Object[]) verb.split(" "));
+        assertThat(new Json().parse(done((Object[]) (verb + " --json").split(" "))))
+                .isInstanceOf(Map.class);
+    }
+
+    @ParameterizedTest
+    @CsvSource(delimiter = '|', quoteCharacter = '`', textBlock = """
+            stauts | 2 | did you mean status?
+            get | 2 | Missing required parameters: 'MAP', 'KEY'
+            get nowhere k | 2 | no map 'nowhere'; 'kv maps' lists
+            get kv.http k -c MOST | 2 | MOST
+            put kv.http k ??? | 2 | value: must be a text in base64
+            put kv.http k AA== -c THREE | 3 | THREE
+            import kv.http missing.csv | 2 | missing.csv cannot be read: there is no such file
+            repair | 5 | alone
+            snapshot ../up | 5 | ../up
+            """)
+    void whatIsWrongIsOneLineAndAnExitCode(String line, int exitCode, String reason) {
+        Run run = kv((Object[]) (line + " --json").split(" "));
+        assertThat(run.err.lines())
+                .singleElement()
+                .asString()
+                .startsWith("kv: ")
+                .contains(reason);
+        assertThat(run.exitCode).isEqualTo(exitCode);
+        assertThat(run.out).contains("\"exit_code\":" + exitCode);
+    }
+
+    @Test
+    void aMemberThatWantsATokenOrIsGoneHasItsExitCode(@TempDir Path other) throws IOException {
+        Path token = Files.writeString(other.resolve("token"), "a-secret-of-this-test\r\n");
+        Serve serve = new Serve();
+        serve.directory = other.resolve("data");
+        serve.http = "0";
+        serve.tokensFile = Files.writeString(other.resolve("tokens"), "ada read a-secret-of-this-test\n");
+        URI address;
+        try (KvStore guarded = serve.settings().open()) {
+            address = guarded.httpAddress().orElseThrow();
+            assertThat(alone("info", "-u", address).exitCode).isEqualTo(Failure.DENIED);
+            assertThat(alone("info", "-u", address, "--token-file", token).exitCode)
+                    .isZero();
+            assertThat(alone("compact", "-u", address, "--token-file", token).exitCode)
+                    .isEqualTo(Failure.DENIED);
+        }
+        assertThat(alone("info", "-u", address))
+                .matches(run -> run.exitCode == Failure.UNREACHABLE && run.err.contains("no member listens"));
+    }
+
+    @Test
+    void aBackupIsVerifiedAndRestoredAndDamageIsFound() throws IOException {
+        store.map("kept", String.class, String.class).set("k", "v");
+        Path repository = directory.resolve("backups");
+        Path restored = directory.resolve("restored");
+        String backup = done("backup", repository).strip();
+
+        assertThat(alone("verify", repository).exitCode).isZero();
+        assertThat(alone("restore", repository).out).contains(backup);
+        assertThat(alone("restore", repository, "--into", restored).out).contains(backup);
+        assertThat(alone("restore", repository, "--into", restored).exitCode).isEqualTo(Failure.FAILED);
+        try (KvStore again =
+                KvStore.builder().directory(restored).partitions(16).open()) {
+            assertThat(again.map("kept", String.class, String.class).get("k")).isEqualTo("v");
+        }
+        try (Stream<Path> tables = Files.list(restored.resolve("tables"))) {
+            Files.write(tables.findFirst().orElseThrow(), new byte[100]);
+        }
+        assertThat(alone("verify", restored))
+                .matches(run -> run.exitCode == Failure.NO && run.out.startsWith("DAMAGED"));
+    }
+
+    @Test
+    void theScriptForCompletionKnowsTheVerbs() {
+        assertThat(alone("completion").out).contains("complete -F _complete_kv", "decommission", "--if-not-exists");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"csv", "jsonl"})
+    void whatIsExportedIsImportedAsItWas(String ending) throws IOException {
+        KvMap<String, City> odd = store.map("odd-" + ending, String.class, City.class);
+        List<String> texts =
+                List.of("", " ", "=1+1", "'=1", "''@x", "'", "-5", "a,\"b\"\r\nc", "東京😀", "key", "007", "\tx");
+        texts.forEach(text -> odd.set(text, new City(text, -1, -1.234, true, List.of(text))));
+        odd.withTimeToLive(Duration.ofHours(1)).set("mortal", new City(null, 0, Double.NaN, false, null));
+        odd.putAll(IntStream.range(0, 1_100)
+                .boxed()
+                .collect(Collectors.toMap(i -> "n" + i, i -> new City("n", i, 1e21, false, List.of()))));
+        Path file = directory.resolve("odd." + ending);
+        KvMap<String, City> copy = store.map("copy-" + ending, String.class, City.class);
+
+        done("export", odd.name(), file);
+        assertThat(kv("export", odd.name(), file).err).contains("--force");
+        assertThat(done("import", copy.name(), file)).startsWith("1,113 entries written");
+
+        assertThat(new HashMap<>(copy)).isEqualTo(new HashMap<>(odd));
+        assertThat(copy.timeLeft("mortal")).isBetween(Duration.ofMinutes(50), Duration.ofHours(1));
+        assertThat(ending.equals("jsonl") || !Files.readString(file).contains("\"=1+1\","))
+                .as("no cell is a formula")
+                .isTrue();
+    }
+
+    static Stream<Arguments> savedFiles() {
+        String german = "key;name;people;area;coastal;twins\n1;Zürich;421878;87,88;FALSE;\"[\"\"Kunming\"\"]\"\n2;São"
+                + " Paulo, SP;11451999;1521,11;FALSE;\n";
+        return Stream.of(
+                Arguments.of(CLEAN, "UTF-8"),
+                Arguments.of("\uFEFF" + CLEAN.replace("\n", "\r\n"), "UTF-8"),
+                Arguments.of(CLEAN.replace("\n", "\r").strip(), "UTF-8"),
+                Arguments.of(CLEAN, "windows-1252"),
+                Arguments.of(CLEAN, "UTF-16"),
+                Arguments.of(CLEAN, "UTF-16LE"),
+                Arguments.of(
+                        "Cities by key, 2026,,,,\n,,,,,\n" + CLEAN.replace("\n2", "\n\n,,,,,\n2") + ",,,,,\n", "UTF-8"),
+                Arguments.of(CLEAN.replace("key,name", " Key ,NAME").replace("\n", ",,\n"), "UTF-8"),
+                Arguments.of("sep=;\n" + german, "windows-1252"),
+                Arguments.of("\uFEFF" + german.replace(';', '\t'), "UTF-16LE"));
+    }
+
+    @ParameterizedTest
+    @MethodSource("savedFiles")
+    void aFileAsPeopleSaveItIsImportedAsTheCleanOne(String text, String encoding) throws IOException {
+        KvMap<Long, City> cities = newCities();
+        done("import", cities.name(), fileOf(text.getBytes(encoding)));
+        assertThat(new HashMap<>(cities)).isEqualTo(CITIES);
+    }
+
+    @ParameterizedTest
+    @CsvSource(delimiter = '|', quoteCharacter = '`', textBlock = """
+            11451999 | many | line 3: value.people: must be a whole number in the range of int, not 'many'
+            11451999 | 1.15E+07 | line 3: column 'people': '1.15E+07' is a whole number that a spreadsheet has rounded
+            11451999 | 11.000 | line 3: column 'people': '11.000' may be a fraction or thousands
+            1521.11 | "1,521" | line 3: column 'area': '1,521' may be a fraction or thousands
+            "São Paulo, SP" | "São Paulo | line 3: a quote is not closed
+            1521.11,false, | 1521.11 | line 3: it ends before column 'coastal'
+            1521.11,false, | 1521.11,false,,x | line 3: cell 7, 'x', has no column
+            2,"São | ,"São | line 3: key is missing
+            coastal | coast | line 1: the column 'coast' is not known
+            ,twins | `` | line 1: the header lacks [twins]
+            key, | id, | has no header
+            """)
+    void aFileWithAMistakeIsRefusedWithItsLineAndChangesNothing(String right, String wrong, String reason)
+            throws IOException {
+        KvMap<Long, City> cities = newCities();
+        Run run = kv("import", cities.name(), fileOf(CLEAN.replace(right, wrong).getBytes(StandardCharsets.UTF_8)));
+        assertThat(run.err).contains(reason);
+        assertThat(run.exitCode).isEqualTo(Failure.USAGE);
+        assertThat(cities).isEmpty();
+    }
+
+    @Test
+    void aMistakeBehindTheFirstBatchChangesNothingEither() throws IOException {
+        KvMap<String, Long> map = store.map("late", String.class, Long.class);
+        String lines = "{\"key\":\"k\",\"value\":1}\n".repeat(1_500) + "\n{\"key\":\"k\",\"value\":\"x\"}\n";
+        assertThat(kv("import", "late", fileOf(lines.getBytes(StandardCharsets.UTF_8))).err)
+                .contains("line 1502: value: must be a whole number");
+        assertThat(map).isEmpty();
+    }
+}
