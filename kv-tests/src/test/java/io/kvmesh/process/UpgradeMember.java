@@ -1,0 +1,97 @@
+package io.kvmesh.process;
+
+import io.kvmesh.KvStore;
+import io.kvmesh.api.KeyRange;
+import io.kvmesh.api.KvMap;
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicLong;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A member of {@link RollingUpgradeTest}, which runs with either library. Its callers use every kind of call until its
+ * input ends; then it prints how many there were and what went wrong.
+ */
+final class UpgradeMember {
+    private static final Queue<String> FAULTS = new ConcurrentLinkedQueue<>();
+    private static final AtomicLong CALLS = new AtomicLong();
+
+    private UpgradeMember() {}
+
+    /**
+     * Runs the member.
+     *
+     * @param arguments directory, port, seeds, and whether the library is the present one
+     */
+    public static void main(String[] arguments) throws Exception {
+        KvStore.Builder builder = KvStore.builder()
+                .directory(Path.of(arguments[0]))
+                .cluster("upgrade")
+                .bind("127.0.0.1", Integer.parseInt(arguments[1]))
+                .seeds(arguments[2].split(","))
+                .expectMembers(3)
+                .partitions(64)
+                .memtableBytes(1 << 20)
+                // Three JVMs start and compile on what may be two processors.
+                .operationTimeout(Duration.ofSeconds(20))
+                .joinTimeout(Duration.ofMinutes(2));
+        boolean isPresent = Boolean.parseBoolean(arguments[3]);
+        try (KvStore store = (isPresent ? builder.http(0) : builder).open();
+                BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8))) {
+            AtomicBoolean stops = new AtomicBoolean();
+            KvMap<String, Long> map = store.map("m", String.class, Long.class);
+            Thread caller = new Thread(() -> call(map, arguments[1], stops));
+            caller.start();
+            for (String line = in.readLine(); line != null; line = in.readLine()) {
+                System.out.println("= "
+                        + switch (line) {
+                            case "ready" -> store.admin().isSafe() && CALLS.get() >= 300;
+                            case "repair" ->
+                                store.admin().startRepair("m").join().isComplete();
+                            default -> store.httpAddress().orElseThrow();
+                        });
+            }
+            stops.set(true);
+            caller.join();
+            System.out.println("= " + map.get("count " + arguments[1]) + " " + CALLS + " " + FAULTS);
+        }
+    }
+
+    /** Goes on where the last process on this directory has ended. */
+    private static void call(KvMap<String, Long> map, String name, AtomicBoolean stops) {
+        for (long count = map.getOrDefault("count " + name, 0L); !stops.get() && FAULTS.isEmpty(); count++) {
+            try {
+                map.set(name + "/" + count, count);
+                expect(map.merge("count " + name, 1L, Long::sum), count + 1);
+                expect(map.get(name + "/" + count / 2), count / 2);
+                if (count % 20 == 0) {
+                    expect(map.getAll(List.of(name + "/0", name + "/" + count)).get(name + "/" + count), count);
+                    expect(
+                            map.scan(KeyRange.prefix(name + "/"))
+                                    .page(1)
+                                    .entries()
+                                    .get(0)
+                                    .getValue(),
+                            0);
+                }
+                CALLS.incrementAndGet();
+            } catch (RuntimeException e) {
+                FAULTS.add(e.toString());
+                CALLS.addAndGet(300);
+            }
+        }
+    }
+
+    private static void expect(@Nullable Long value, long right) {
+        if (value == null || value != right) {
+            throw new IllegalStateException("read " + value + " instead of " + right);
+        }
+    }
+}
