@@ -1,0 +1,133 @@
+package io.kvmesh.fuzz;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.kvmesh.KvStore;
+import io.kvmesh.api.KvException;
+import io.kvmesh.codec.ByteReader;
+import io.kvmesh.codec.MalformedBytesException;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.KeySpan;
+import java.io.File;
+import java.lang.reflect.InvocationTargetException;
+import java.lang.reflect.Method;
+import java.lang.reflect.Modifier;
+import java.nio.ByteBuffer;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Map;
+import java.util.SplittableRandom;
+import java.util.stream.Stream;
+
+/**
+ * Every static method of the library that reads from a {@link ByteReader}: gossip, the ring, requests and answers of
+ * replicas, repair, items of the manifest, parts of tables. They are found by their signatures, so a new one is a
+ * target from its first day.
+ *
+ * <p>The first byte of an input chooses the method. With an odd second one, a right checksum is put where gossip and
+ * the ring have theirs.
+ */
+final class MessagesTarget implements FuzzTarget {
+    private static final Key KEY = Key.of(0, new byte[] {1});
+    private static final Map<Class<?>, Object> ARGUMENTS = Map.of(
+            int.class,
+            2,
+            long.class,
+            8L,
+            boolean.class,
+            true,
+            byte[].class,
+            KEY.bytes(),
+            Key.class,
+            KEY,
+            KeySpan.class,
+            KeySpan.ALL);
+
+    private final List<Method> decoders = new ArrayList<>();
+
+    MessagesTarget() throws Exception {
+        Path classes = Path.of(KvStore.class
+                .getProtectionDomain()
+                .getCodeSource()
+                .getLocation()
+                .toURI());
+        try (Stream<Path> files = Files.walk(classes.resolve("io"))) {
+            for (Path file : files.filter(each -> each.toString().endsWith(".class"))
+                    .sorted()
+                    .toList()) {
+                String name = classes.relativize(file)
+                        .toString()
+                        .replace(File.separatorChar, '.')
+                        .replace(".class", "");
+                // Values have a target of their own.
+                if (!name.startsWith("io.kvmesh.codec")) {
+                    Stream.of(Class.forName(name, false, KvStore.class.getClassLoader())
+                                    .getDeclaredMethods())
+                            .filter(MessagesTarget::isDecoder)
+                            .sorted(Comparator.comparing(Method::toString))
+                            .forEach(decoders::add);
+                }
+            }
+        }
+        decoders.forEach(decoder -> decoder.setAccessible(true));
+        assertThat(decoders).hasSizeBetween(40, 256);
+    }
+
+    private static boolean isDecoder(Method method) {
+        List<Class<?>> parameters = List.of(method.getParameterTypes());
+        return Modifier.isStatic(method.getModifiers())
+                && !Modifier.isPrivate(method.getModifiers())
+                && parameters.contains(ByteReader.class)
+                && parameters.stream()
+                        .allMatch(
+                                type -> type == ByteReader.class || type == List.class || ARGUMENTS.containsKey(type));
+    }
+
+    /** Small numbers of each width pass for counts, lengths and kinds. */
+    @Override
+    public List<byte[]> samples() {
+        List<byte[]> samples = new ArrayList<>();
+        SplittableRandom random = new SplittableRandom(1);
+        for (int i = 0; i < 40 * decoders.size(); i++) {
+            ByteBuffer sample = ByteBuffer.allocate(200)
+                    .put((byte) (i % decoders.size()))
+                    .put((byte) random.nextInt(2))
+                    .put((byte) random.nextInt(6));
+            for (int end = 8 + random.nextInt(180); sample.position() < end; ) {
+                int width = 1 << random.nextInt(4);
+                sample.position(sample.position() + width - 1).put((byte) random.nextInt(4));
+            }
+            samples.add(Arrays.copyOf(sample.array(), sample.position()));
+        }
+        return samples;
+    }
+
+    @Override
+    public void take(byte[] input) throws Exception {
+        if (input.length < 2) {
+            return;
+        }
+        Method decoder = decoders.get((input[0] & 0xFF) % decoders.size());
+        byte[] payload = Arrays.copyOfRange(input, 2, input.length);
+        if (input[1] % 2 != 0 && payload.length > 5) {
+            ByteBuffer.wrap(payload).putInt(1, ByteReader.checksum(payload, 5, payload.length - 5));
+        }
+        try {
+            decoder.invoke(
+                    null,
+                    Stream.of(decoder.getParameterTypes())
+                            .map(type -> type == List.class
+                                    ? new ArrayList<>(List.of(KEY, KEY))
+                                    : ARGUMENTS.getOrDefault(type, new ByteReader(payload)))
+                            .toArray());
+        } catch (InvocationTargetException e) {
+            if (!(e.getCause() instanceof MalformedBytesException || e.getCause() instanceof KvException)) {
+                throw new AssertionError(decoder.toString(), e.getCause());
+            }
+        }
+    }
+}

@@ -1,0 +1,53 @@
+package io.kvmesh.transport.jgroups;
+
+import io.kvmesh.codec.MalformedBytesException;
+import io.kvmesh.fuzz.FuzzTarget;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.transport.PeerId;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Objects;
+import java.util.stream.Stream;
+import org.jgroups.BytesMessage;
+import org.jgroups.Message;
+import org.jgroups.util.ByteArrayDataOutputStream;
+import org.jgroups.util.Util;
+
+/** What comes on a socket, before anybody is known. */
+public final class UnitsTarget implements FuzzTarget {
+    private static final PeerId SELF = new PeerId(new NodeId(1), 1);
+
+    private final WireParser parser = new WireParser(
+            SELF, (from, buffer, offset, length) -> Objects.checkFromIndexSize(offset, length, buffer.length));
+
+    @Override
+    public List<byte[]> samples() {
+        Message message = new BytesMessage(JGroupsTransport.addressOf(SELF), new byte[30])
+                .setSrc(JGroupsTransport.addressOf(new PeerId(new NodeId(2), 1)));
+        ByteArrayDataOutputStream single = new ByteArrayDataOutputStream();
+        ByteArrayDataOutputStream list = new ByteArrayDataOutputStream();
+        try {
+            Util.writeMessage(message, single, false);
+            Util.writeMessageList(
+                    message.getDest(), message.getSrc(), new byte[3], List.of(message, message), list, false);
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+        List<byte[]> samples = Stream.of(single, list)
+                .map(unit -> Arrays.copyOf(unit.buffer(), unit.position()))
+                .toList();
+        samples.forEach(sample -> parser.parse(sample, source -> {}));
+        return samples;
+    }
+
+    @Override
+    public void take(byte[] input) {
+        try {
+            parser.parse(input, source -> {});
+        } catch (MalformedBytesException e) {
+            // Its connection is closed.
+        }
+    }
+}
