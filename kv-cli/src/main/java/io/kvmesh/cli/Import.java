@@ -35,7 +35,7 @@ final class Import extends Entries.OfMap {
     @Parameters(index = "1", paramLabel = "FILE", description = "- for standard input.")
     Path file = Path.of("");
 
-    @Option(names = "--format", description = "csv or jsonl. Default: by what the file begins with.")
+    @Option(names = "--format", description = "csv or jsonl. Default: by its name, or by what it begins with.")
     Export.@Nullable Format format;
 
     @Option(names = "--encoding", description = "Default: UTF-8 or UTF-16 if it is that, else windows-1252.")
@@ -85,7 +85,9 @@ final class Import extends Entries.OfMap {
                 output.note(
                         name + " is not UTF-8, and is read as " + source.charset() + "; --encoding names another one");
             }
-            boolean isJson = format == null ? source.looksLikeJson() : format == Export.Format.JSONL;
+            boolean isJson = format == null
+                    ? name.matches("(?is).*\\.(jsonl?|ndjson)") || source.looksLikeJson()
+                    : format == Export.Format.JSONL;
             long total = pass(source, isJson ? null : columns, -1);
             if (!dryRun) {
                 write(source, isJson ? null : columns, total);

@@ -282,6 +282,14 @@ class KvTest {
     }
 
     @Test
+    void aFileThatIsNamedAsJsonIsRefusedAsJson(@TempDir Path folder) throws IOException {
+        Path file = Files.writeString(folder.resolve("cities.jsonl"), "NaN\n");
+        assertThat(kv("import", newCities().name(), file).err)
+                .contains("line 1: malformed JSON")
+                .doesNotContain("enable");
+    }
+
+    @Test
     void aMistakeBehindTheFirstBatchChangesNothingEither() throws IOException {
         KvMap<String, Long> map = store.map("late", String.class, Long.class);
         String lines = "{\"key\":\"k\",\"value\":1}\n".repeat(1_500) + "\n{\"key\":\"k\",\"value\":\"x\"}\n";

@@ -73,7 +73,7 @@ public final class Json {
         } catch (JsonEOFException e) {
             throw new IllegalArgumentException("the JSON ends before it is complete", e);
         } catch (JsonProcessingException e) {
-            String reason = e.getOriginalMessage().replaceFirst("(?s) ?\\((for|start marker) .*", "");
+            String reason = e.getOriginalMessage().replaceFirst("(?s)( ?\\((for|start marker) |: enable `).*", "");
             throw new IllegalArgumentException("malformed JSON" + where(e.getLocation()) + ": " + reason, e);
         } catch (IOException e) {
             throw new IllegalArgumentException("malformed JSON: " + e.getMessage(), e);
