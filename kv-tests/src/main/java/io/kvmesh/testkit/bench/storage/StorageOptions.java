@@ -14,6 +14,7 @@ import org.jspecify.annotations.Nullable;
  * What {@code bench storage} was asked to do. Immutable.
  *
  * @param engines names, this project's first
+ * @param writeRate writes a second beside readers; 0 for as many as the engine takes
  * @param csv where to write every single run as CSV; {@code -} for the standard output; null for nowhere
  * @param directory where the data directories are made; null for the system's temporary directory
  * @param recordings where each process leaves a flight recording; null for nowhere
@@ -27,6 +28,7 @@ public record StorageOptions(
         int runs,
         long seed,
         int threads,
+        int writeRate,
         int seconds,
         int warmUpSeconds,
         int heapMegabytes,
@@ -48,6 +50,7 @@ public record StorageOptions(
               --runs N            how often everything is repeated; medians are reported (default 5)
               --seed S            of the order of keys and all that is drawn at random (default 1)
               --threads T         callers, where the workload does not say that itself (default 1)
+              --write-rate N      writes a second in readwhilewriting (default 0: as many as the engine takes)
               --seconds N         measured time of workloads that last for a time (default 5)
               --warmup N          time before it that is not measured (default 3)
               --heap MIB          heap of each JVM, of which one runs at a time (default 1024)
@@ -63,6 +66,7 @@ public record StorageOptions(
     private static final int MEMTABLE_MEGABYTES_MAX = 256;
     private static final int RUNS_MAX = 100;
     private static final int THREADS_MAX = 256;
+    private static final int WRITE_RATE_MAX = 10_000_000;
     private static final int SECONDS_MAX = 3_600;
     private static final int HEAP_MEGABYTES_MIN = 64;
     private static final int HEAP_MEGABYTES_MAX = 64 * 1024;
@@ -86,6 +90,7 @@ public record StorageOptions(
                         "--runs",
                         "--seed",
                         "--threads",
+                        "--write-rate",
                         "--seconds",
                         "--warmup",
                         "--heap",
@@ -105,6 +110,7 @@ public record StorageOptions(
                 given.number("--runs", 5, 1, RUNS_MAX),
                 given.number("--seed", 1, 0, Integer.MAX_VALUE),
                 given.number("--threads", 1, 1, THREADS_MAX),
+                given.number("--write-rate", 0, 0, WRITE_RATE_MAX),
                 given.number("--seconds", 5, 1, SECONDS_MAX),
                 given.number("--warmup", 3, 0, SECONDS_MAX),
                 given.number("--heap", 1024, HEAP_MEGABYTES_MIN, HEAP_MEGABYTES_MAX),
@@ -173,6 +179,7 @@ public record StorageOptions(
                 memtableBytes,
                 runSeed,
                 threads,
+                writeRate,
                 warmUpSeconds * 1000L,
                 seconds * 1000L);
     }

@@ -154,7 +154,9 @@ final class WorkloadRun {
             Workers workers = new Workers();
             IntFunction<Workers.Work> reads = reads(records);
             List<Meter> readers = add(workers, settings.threads(), reads);
-            List<Meter> writers = add(workers, 1, i -> Works.overwriting(records, 1, 0, random.split()));
+            Workers.Work writes = Works.overwriting(records, 1, 0, random.split());
+            List<Meter> writers = add(
+                    workers, 1, i -> settings.writeRate() == 0 ? writes : Works.paced(settings.writeRate(), writes));
             ProcessUse used = workers.runFor(settings.warmUpMillis(), settings.measureMillis());
             long heapBytes = ResourceUse.heapUsedBytes();
             engine.settle();

@@ -10,6 +10,7 @@ import java.util.Map;
  *
  * @param directory of the entries; a warm-up uses another one beside it
  * @param threads how many threads call, where the workload does not say that itself
+ * @param writeRate writes a second beside readers; 0 for as many as the engine takes
  * @param measureMillis for workloads that last for a time
  */
 record WorkloadSettings(
@@ -21,6 +22,7 @@ record WorkloadSettings(
         long memtableBytes,
         long seed,
         int threads,
+        int writeRate,
         long warmUpMillis,
         long measureMillis) {
 
@@ -38,6 +40,7 @@ record WorkloadSettings(
             "memtable=" + memtableBytes,
             "seed=" + seed,
             "threads=" + threads,
+            "write-rate=" + writeRate,
             "warmup=" + warmUpMillis,
             "measure=" + measureMillis
         };
@@ -54,6 +57,7 @@ record WorkloadSettings(
                 Words.number(words, "memtable"),
                 Words.number(words, "seed"),
                 Words.integer(words, "threads"),
+                Words.integer(words, "write-rate"),
                 Words.number(words, "warmup"),
                 Words.number(words, "measure"));
     }

@@ -1,10 +1,18 @@
 package io.kvmesh.testkit.bench.storage;
 
 import io.kvmesh.runtime.RandomSource;
+import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 
 /** What single threads do: pieces from which the workloads are put together. Stateless. */
 final class Works {
+    private static final long SECOND_NANOS = 1_000_000_000;
+
+    /** A thread that slept after each call would spend more on that than on the calls. */
+    private static final long TURN_NANOS = 1_000_000;
+
+    private static final long ARREARS_NANOS_MAX = 50_000_000;
+
     private Works() {}
 
     /** Repeats a call until the time is over. */
@@ -22,6 +30,30 @@ final class Works {
             boolean more = work.step(meter);
             left[0]--;
             return more && left[0] > 0;
+        };
+    }
+
+    /**
+     * Performs a work so many times a second at most. Of a stall only the last 50 ms are made up for, so that the
+     * measured time gets no burst from the warm-up.
+     */
+    static Workers.Work paced(int perSecond, Workers.Work work) {
+        int perTurn = (int) Math.max(1, perSecond * TURN_NANOS / SECOND_NANOS);
+        long turnNanos = perTurn * SECOND_NANOS / perSecond;
+        long[] dueNanos = {System.nanoTime()};
+        int[] left = {0};
+        return meter -> {
+            if (left[0] == 0) {
+                long now = System.nanoTime();
+                if (dueNanos[0] - now > 0) {
+                    LockSupport.parkNanos(dueNanos[0] - now);
+                    return true;
+                }
+                dueNanos[0] = now - Math.min(now - dueNanos[0], ARREARS_NANOS_MAX) + turnNanos;
+                left[0] = perTurn;
+            }
+            left[0]--;
+            return work.step(meter);
         };
     }
 

@@ -51,6 +51,7 @@ class StorageOptionsTest {
                 "--runs x|--runs 'x' must be a number from 1 to 100",
                 "--seed -1|--seed '-1' must be a number from 0 to 2147483647",
                 "--threads 257|--threads '257' must be a number from 1 to 256",
+                "--write-rate -1|--write-rate '-1' must be a number from 0 to 10000000",
                 "--heap 1|--heap '1' must be a number from 64 to 65536",
                 "--engine leveldb|--engine 'leveldb' must be kvmesh, rocksdb, h2-mvstore, lmdb or all",
                 "--engine kvmesh,|--engine '' must be kvmesh, rocksdb, h2-mvstore, lmdb or all",

@@ -29,6 +29,10 @@ class WorkloadRunTest {
     private Path directory;
 
     private WorkloadSettings settings(Workload workload, String place, int threads) {
+        return settings(workload, place, threads, 0);
+    }
+
+    private WorkloadSettings settings(Workload workload, String place, int threads, int writeRate) {
         return new WorkloadSettings(
                 "kvmesh",
                 workload,
@@ -38,6 +42,7 @@ class WorkloadRunTest {
                 1 << 20,
                 1,
                 threads,
+                writeRate,
                 20,
                 100);
     }
@@ -81,6 +86,15 @@ class WorkloadRunTest {
     }
 
     @Test
+    void aWriterWithARateStaysBelowIt() throws InterruptedException {
+        List<RunResult> results =
+                run(filled(FaultyEngine.Fault.NONE), settings(Workload.READWHILEWRITING, "data", 1, 200));
+
+        // Arrears of 50 ms may be made up for within the 100 ms that count.
+        assertThat(results.get(1).operationsPerSecond()).isLessThan(400);
+    }
+
+    @Test
     void resultsTravelAsText() throws InterruptedException {
         RunResult result = run(new KvMeshEngineProvider(), settings(Workload.FILLSEQ, "data", 1))
                 .get(0);
@@ -88,7 +102,7 @@ class WorkloadRunTest {
                 StorageChild.decode(result.encode() + " | " + result.encode()).get(1);
         assertThat(copy.encode()).isEqualTo(result.encode());
         assertThat(copy.operationsPerSecond()).isEqualTo(result.operationsPerSecond());
-        WorkloadSettings settings = settings(Workload.SYNC8, "data", 7);
+        WorkloadSettings settings = settings(Workload.SYNC8, "data", 7, 900);
         assertThat(WorkloadSettings.decode(settings.encode())).isEqualTo(settings);
     }
 
