@@ -247,7 +247,7 @@ final class MapStore {
     /** Sets the active memtable aside. Without memory for the next one nothing changes. */
     void rotate(long logPosition) {
         Memtable active = view.active();
-        MapView rotated = view.rotate(new Memtable(budget.pool()));
+        MapView rotated = view.rotate(active.successor());
         active.seal(logPosition);
         view = rotated;
         budget.setAside(active.bytes());

@@ -52,13 +52,22 @@ public final class Memtable {
 
     /** @param pool of {@link #newPool} */
     public Memtable(ArrayPool pool) {
+        this(pool, 0);
+    }
+
+    private Memtable(ArrayPool pool, int keysExpected) {
         this.pool = pool;
         this.readers = pool.readers();
         this.keyArena = new Arena(pool);
         this.cellArena = new Arena(pool);
-        this.keys = new SkipList(keyArena);
+        this.keys = new SkipList(keyArena, keysExpected);
         this.cells = new CellArena(cellArena);
         this.emptyBytes = keyArena.usedBytes();
+    }
+
+    /** An empty one to follow this one, which expects as many keys. */
+    public Memtable successor() {
+        return new Memtable(pool, count);
     }
 
     /** What memtables take their memory from and leave it to, when they are released. */
@@ -123,7 +132,7 @@ public final class Memtable {
         } else {
             keys.nodes().setNumber(presentNode, preparedAddress);
         }
-        bytes = keyArena.usedBytes() + cellArena.usedBytes() - emptyBytes;
+        bytes = keyArena.usedBytes() + cellArena.usedBytes() + keys.filterBytes() - emptyBytes;
     }
 
     /** The present cell, if it wins over another one. */
@@ -227,7 +236,7 @@ public final class Memtable {
 
     /** The memory set aside for keys and cells. For the writer only. */
     long allocatedBytes() {
-        return keyArena.allocatedBytes() + cellArena.allocatedBytes();
+        return keyArena.allocatedBytes() + cellArena.allocatedBytes() + keys.filterBytes();
     }
 
     /** The least stamp of any cell merged in, or {@link Long#MAX_VALUE}. */

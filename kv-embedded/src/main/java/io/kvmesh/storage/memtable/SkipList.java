@@ -3,6 +3,7 @@ package io.kvmesh.storage.memtable;
 import io.kvmesh.model.Key;
 import io.kvmesh.storage.memtable.Leaves.LeafCopy;
 import java.util.Arrays;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Sorted keys in an arena, each with a number that its user gives a meaning. One writer at a time; any number of
@@ -12,6 +13,7 @@ import java.util.Arrays;
  * so that a search meets few places in memory.
  *
  * <ol>
+ *   <li>A {@link KeyFilter} ends most searches for keys that are not there.
  *   <li>A search descends the towers to the leaf with the greatest lower bound that is not greater than the key. The
  *       first leaf has no lower bound.
  *   <li>It looks for the key by its fingerprint. If the leaf was divided meanwhile, the key may be further on, where
@@ -28,19 +30,25 @@ final class SkipList {
 
     private static final int NONE = Leaves.NONE;
     private static final byte[] NO_BOUND = {};
-    private static final long FINGERPRINT_FACTOR = 0x9E3779B97F4A7C15L;
+    private static final long HASH_FACTOR = 0x9E3779B97F4A7C15L;
 
     private final KeyNodes nodes;
     private final Leaves leaves;
     private final int head;
+
+    /** For how many keys a filter is made with the first one; 0 for none. */
+    private final int keysExpected;
+
+    private volatile @Nullable KeyFilter filter;
+
     /** The last leaf of each level. Used by the writer. */
     private final int[] tail = new int[HEIGHT_MAX];
     /** The leaf of the sought key, and the one before it on each level above. Used by the writer. */
     private final int[] before = new int[HEIGHT_MAX];
     /** The node of the greatest key, or 0. Used by the writer. */
     private int greatest = NONE;
-    /** The fingerprint of the key that was sought last. Used by the writer. */
-    private int fingerprint;
+    /** The hash of the key that was sought last. Used by the writer. */
+    private long hash;
     /** What was prepared last. Used by the writer. */
     private int preparedNode;
     /** A leaf with room for what was prepared last. Used by the writer. */
@@ -52,7 +60,9 @@ final class SkipList {
     /** Draws the heights of towers; no one gains from guessing them. */
     private long random = 0x9E3779B97F4A7C15L;
 
-    SkipList(Arena arena) {
+    /** @param keysExpected a guess, which costs time or memory if it is wrong */
+    SkipList(Arena arena, int keysExpected) {
+        this.keysExpected = keysExpected < KeyFilter.KEYS_MIN ? 0 : keysExpected;
         nodes = new KeyNodes(arena);
         leaves = new Leaves(arena, nodes);
         divided = new LeafCopy(leaves, nodes);
@@ -65,7 +75,11 @@ final class SkipList {
         byte[] bytes = key.bytes();
         long high = KeyNodes.prefix(bytes, 0);
         long low = KeyNodes.prefix(bytes, Long.BYTES);
-        int sought = fingerprint(bytes, high, low);
+        long soughtHash = hash(bytes, high, low);
+        if (!mayHave(soughtHash)) {
+            return NONE;
+        }
+        int sought = fingerprint(soughtHash);
         int leaf = descend(bytes, high, low, 0);
         while (true) {
             int state = leaves.state(leaf);
@@ -87,7 +101,9 @@ final class SkipList {
         byte[] bytes = key.bytes();
         long high = KeyNodes.prefix(bytes, 0);
         long low = KeyNodes.prefix(bytes, Long.BYTES);
-        fingerprint = fingerprint(bytes, high, low);
+        hash = hash(bytes, high, low);
+        // Early, so that the word which add() writes comes from memory during the descent.
+        boolean mayBeThere = mayHave(hash);
         if (isBehindAll(bytes, high, low)) {
             System.arraycopy(tail, 0, before, 0, HEIGHT_MAX);
             return NONE;
@@ -106,7 +122,12 @@ final class SkipList {
             greater = next;
             before[level] = leaf;
         }
-        return leaves.find(leaf, Leaves.count(leaves.state(leaf)), bytes, fingerprint);
+        return mayBeThere ? leaves.find(leaf, Leaves.count(leaves.state(leaf)), bytes, fingerprint(hash)) : NONE;
+    }
+
+    private boolean mayHave(long keyHash) {
+        KeyFilter known = filter;
+        return known == null || known.mightContain(keyHash);
     }
 
     /** Whether a key belongs into the last leaf because it is greater than all others. */
@@ -128,7 +149,10 @@ final class SkipList {
     void prepare(Key key, int number) {
         byte[] bytes = key.bytes();
         int leaf = before[0];
-        int node = nodes.add(bytes, fingerprint, number);
+        if (keysExpected > 0 && filter == null) {
+            filter = new KeyFilter(keysExpected);
+        }
+        int node = nodes.add(bytes, fingerprint(hash), number);
         if (Leaves.count(leaves.state(leaf)) == Leaves.ENTRIES_MAX) {
             leaf = divide(leaf, node, bytes);
         }
@@ -139,7 +163,11 @@ final class SkipList {
     /** Adds the key that was prepared last. What its number stands for is seen by whoever sees the key. */
     void add() {
         int node = preparedNode;
-        leaves.append(preparedLeaf, node, fingerprint);
+        KeyFilter known = filter;
+        if (known != null) {
+            known.add(hash);
+        }
+        leaves.append(preparedLeaf, node, fingerprint(hash));
         if (greatest == NONE || (preparedLeaf == tail[0] && nodes.compare(node, greatest) > 0)) {
             greatest = node;
         }
@@ -243,6 +271,12 @@ final class SkipList {
         return leaf;
     }
 
+    /** What it takes beside its arena. */
+    long filterBytes() {
+        KeyFilter known = filter;
+        return known == null ? 0 : known.sizeBytes();
+    }
+
     Leaves leaves() {
         return leaves;
     }
@@ -251,17 +285,22 @@ final class SkipList {
         return nodes;
     }
 
-    /** A byte that tells most keys apart, so that few of them need be compared. Nothing stored depends on it. */
-    private static int fingerprint(byte[] key, long high, long low) {
-        long hash = (high ^ key.length) * FINGERPRINT_FACTOR;
-        hash = (Long.rotateLeft(hash, 32) ^ low) * FINGERPRINT_FACTOR;
+    /** A byte that tells most keys apart, so that few of them need be compared. */
+    private static int fingerprint(long hash) {
+        return (int) (hash >>> 56);
+    }
+
+    /** Nothing stored depends on it. */
+    private static long hash(byte[] key, long high, long low) {
+        long hash = (high ^ key.length) * HASH_FACTOR;
+        hash = (Long.rotateLeft(hash, 32) ^ low) * HASH_FACTOR;
         int at = KeyNodes.PREFIX_BYTES;
         for (; at + Long.BYTES <= key.length; at += Long.BYTES) {
-            hash = (Long.rotateLeft(hash, 32) ^ Words.getLong(key, at)) * FINGERPRINT_FACTOR;
+            hash = (Long.rotateLeft(hash, 32) ^ Words.getLong(key, at)) * HASH_FACTOR;
         }
         if (at < key.length) {
-            hash = (Long.rotateLeft(hash, 32) ^ KeyNodes.prefix(key, at)) * FINGERPRINT_FACTOR;
+            hash = (Long.rotateLeft(hash, 32) ^ KeyNodes.prefix(key, at)) * HASH_FACTOR;
         }
-        return (int) (hash >>> 56);
+        return hash;
     }
 }

@@ -23,11 +23,12 @@ class MemtableRaceTest {
 
     /** A memtable and how many of its keys were put. */
     private static final class Round {
-        private final Memtable memtable = new Memtable();
+        private final Memtable memtable;
         private final List<Key> keys = new ArrayList<>();
         private final AtomicInteger acknowledged = new AtomicInteger();
 
         Round(long seed) {
+            memtable = seed % 3 == 0 ? KeyFilterTest.after(KEYS) : new Memtable();
             RandomSource random = RandomSource.seeded(seed);
             for (int i = 0; i < KEYS; i++) {
                 int number = random.nextInt(1 << 24);
