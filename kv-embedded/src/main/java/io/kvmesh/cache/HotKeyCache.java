@@ -8,6 +8,7 @@ import io.kvmesh.model.Key;
 import io.kvmesh.model.KeyOfMap;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.NodeId;
+import io.kvmesh.model.RingEpoch;
 import io.kvmesh.runtime.Clock;
 import io.kvmesh.storage.Clearings;
 import io.kvmesh.storage.StorageEngine;
@@ -77,23 +78,36 @@ public final class HotKeyCache implements StorageEngine.WriteWatch {
 
         public final ConsistencyLevel level;
 
-        /** When the read began, by the monotonic clock . */
-        public final long beganNanos;
+        /** When the answer was last known to be a replica's, by the monotonic clock. */
+        public volatile long knownNanos;
+
+        /** The state of the ring by which this member's own copy answered alone; null if others were asked. */
+        public final @Nullable RingEpoch ownBy;
 
         /** Of the replicas that answered; empty if the read had none. */
         private final List<Lease> leases;
 
         /** The value, if it was decoded and nobody can change it. */
-        public volatile @Nullable Object decoded;
+        private volatile @Nullable Object decoded;
 
         private int era;
         private int hits;
 
-        public Entry(@Nullable Cell cell, ConsistencyLevel level, long beganNanos, List<Lease> leases) {
+        public Entry(
+                @Nullable Cell cell,
+                ConsistencyLevel level,
+                long knownNanos,
+                @Nullable RingEpoch ownBy,
+                List<Lease> leases) {
             this.cell = cell;
             this.level = level;
-            this.beganNanos = beganNanos;
+            this.knownNanos = knownNanos;
+            this.ownBy = ownBy;
             this.leases = leases;
+        }
+
+        public @Nullable Object decoded() {
+            return decoded;
         }
 
         /** Whether all replicas that answered would still tell this member of a write. */
@@ -210,6 +224,12 @@ public final class HotKeyCache implements StorageEngine.WriteWatch {
         }
     }
 
+    /** Keeps the decoded form of an entry's value, which nobody can change, and counts its memory. */
+    public void keepDecoded(MapId map, Key key, Entry entry, @Nullable Object decoded) {
+        entry.decoded = decoded;
+        entries().asMap().replace(new Name(map, key), entry, entry);
+    }
+
     /** On return the key has no entry, and gets none from a read that has begun before. */
     public void invalidate(MapId map, Key key) {
         changes.addAndGet(stripeOf(map, key), 2);
@@ -266,13 +286,17 @@ public final class HotKeyCache implements StorageEngine.WriteWatch {
         if (present == null) {
             present = Caffeine.newBuilder()
                     .maximumWeight(bytesMax)
-                    // The bytes of a value, and about as much for its decoded form.
-                    .weigher((Name name, Entry entry) ->
-                            ENTRY_BYTES + name.key.length + (entry.cell == null ? 0 : 2 * entry.cell.value().length))
+                    .weigher(HotKeyCache::weigh)
                     .executor(Runnable::run)
                     .build();
             entries = present;
         }
         return present;
+    }
+
+    /** The decoded form of a value takes about as much as its bytes. */
+    private static int weigh(Name name, Entry entry) {
+        int valueBytes = entry.cell == null ? 0 : entry.cell.value().length;
+        return ENTRY_BYTES + name.key.length + (entry.decoded == null ? valueBytes : 2 * valueBytes);
     }
 }

@@ -12,8 +12,10 @@ import io.kvmesh.model.KeyOrder;
 import io.kvmesh.model.KeySpan;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.MapId;
+import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
 import io.kvmesh.replica.ManyKeys;
+import io.kvmesh.replica.RingFence;
 import io.kvmesh.replica.Settler;
 import io.kvmesh.runtime.Signal;
 import io.kvmesh.storage.Clearings;
@@ -145,7 +147,7 @@ public final class Coordinator implements Settler {
      */
     public HotKeyCache.@Nullable Entry cached(MapId map, Key key, ConsistencyLevel level, long stalenessNanos) {
         HotKeyCache.Entry entry = isCacheable(level, stalenessNanos) ? cache.find(map, key) : null;
-        if (entry == null || !(alone || isFresh(entry, level, stalenessNanos))) {
+        if (entry == null || !(alone || isFresh(key, entry, level, stalenessNanos))) {
             return null;
         }
         if (entry.cell != null && entry.cell.expiryMicros() != Cell.NEVER && context.living(entry.cell) == null) {
@@ -162,12 +164,32 @@ public final class Coordinator implements Settler {
         return (level == ConsistencyLevel.ONE || level == ConsistencyLevel.LOCAL_ONE) && (alone || stalenessNanos > 0);
     }
 
-    private boolean isFresh(HotKeyCache.Entry entry, ConsistencyLevel level, long stalenessNanos) {
+    private boolean isFresh(Key key, HotKeyCache.Entry entry, ConsistencyLevel level, long stalenessNanos) {
         long nowNanos = context.clock().monotonicNanos();
-        return level.isMajority()
-                ? entry.level == level
-                        && entry.isLeased(nowNanos, context.clock().wallMicros())
-                : nowNanos - entry.beganNanos < stalenessNanos;
+        if (level.isMajority()) {
+            return entry.level == level
+                    && entry.isLeased(nowNanos, context.clock().wallMicros());
+        }
+        if (nowNanos - entry.knownNanos < stalenessNanos) {
+            return true;
+        }
+        if (entry.ownBy == null || !answersAlone(key.partition(), entry.ownBy, level)) {
+            return false;
+        }
+        // Each write to this member's copy ends the entry, so the copy would give the same answer now.
+        entry.knownNanos = nowNanos;
+        return true;
+    }
+
+    /** Whether this member's copy is enough for a read, and has been a replica since that state of the ring. */
+    private boolean answersAlone(int partition, RingEpoch since, ConsistencyLevel level) {
+        return ReplicaPlan.ofRead(context.view().get(), partition, level).isSatisfiedBy(context.self())
+                && context.replica().fence().admitRead(partition, since) == RingFence.Verdict.SERVED;
+    }
+
+    /** See {@link HotKeyCache#keepDecoded}. */
+    public void keepDecoded(MapId map, Key key, HotKeyCache.Entry entry, @Nullable Object decoded) {
+        cache.keepDecoded(map, key, entry, decoded);
     }
 
     /** Ends a blocking call that had nothing to wait for. A simulation lets other threads run here. */
@@ -185,7 +207,7 @@ public final class Coordinator implements Settler {
         Cell stored = stored(map, key);
         Cell living = context.living(stored);
         if (cache.isMissedAgain(map.id(), key) && !ReadOperation.isExpired(stored, living)) {
-            cache.put(map.id(), key, ticket, new HotKeyCache.Entry(living, level, 0, List.of()));
+            cache.put(map.id(), key, ticket, new HotKeyCache.Entry(living, level, 0, null, List.of()));
         }
         endCall();
         return living;

@@ -14,6 +14,7 @@ import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
+import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
 import io.kvmesh.replica.ReadLeases;
 import io.kvmesh.runtime.RandomSource;
@@ -145,8 +146,12 @@ public final class ReadOperation extends Operation<Cell> {
         started.start(mayBlock);
     }
 
-    /** The round has the result. A value whose time is over is none. */
-    void onResult(@Nullable Cell cell, List<HotKeyCache.Lease> leases) {
+    /**
+     * The round has the result. A value whose time is over is none.
+     *
+     * @param ownBy see {@link HotKeyCache.Entry#ownBy}
+     */
+    void onResult(@Nullable Cell cell, @Nullable RingEpoch ownBy, List<HotKeyCache.Lease> leases) {
         Cell living = context.living(cell);
         if (living == null && level.isMajority() && !inBackground && context.hasJustEnded(cell)) {
             settle();
@@ -156,7 +161,11 @@ public final class ReadOperation extends Operation<Cell> {
         if (fill != null && (!leases.isEmpty() || !wantsLease()) && !isExpired(cell, living)) {
             context.replica()
                     .cache()
-                    .put(map.id(), key, fill.ticket, new HotKeyCache.Entry(living, level, fill.beganNanos, leases));
+                    .put(
+                            map.id(),
+                            key,
+                            fill.ticket,
+                            new HotKeyCache.Entry(living, level, fill.beganNanos, ownBy, leases));
         }
         succeed(living);
         boolean more;

@@ -265,10 +265,11 @@ final class ReadRound implements FailureLog.Asker {
             repair(stale);
         }
         if (complete) {
-            if (call != null) {
+            boolean askedOthers = call != null;
+            if (askedOthers) {
                 context.speculativeDelay().record(context.clock().monotonicNanos() - beganNanos);
             }
-            operation.onResult(result, leased);
+            operation.onResult(result, askedOthers ? null : epoch, leased);
         } else if (contested) {
             operation.onContested(result);
         }

@@ -315,13 +315,13 @@ public final class MapState<K, V> {
         long began = meters.reads().begin();
         HotKeyCache.Entry entry = cached(key, levels);
         Cell cell = use(key, levels, entry, began);
-        if (entry == null || !sharesValues) {
+        if (entry == null || cell == null || !sharesValues) {
             return found(cell);
         }
-        Object decoded = entry.decoded;
+        Object decoded = entry.decoded();
         if (!spec.valueType().isInstance(decoded)) {
             decoded = found(cell);
-            entry.decoded = decoded;
+            coordinator.keepDecoded(id(), key, entry, decoded);
         }
         return spec.valueType().cast(decoded);
     }

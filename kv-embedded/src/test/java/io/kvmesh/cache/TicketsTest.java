@@ -3,11 +3,15 @@ package io.kvmesh.cache;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.MapId;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.Version;
 import io.kvmesh.runtime.SystemClock;
 import io.kvmesh.storage.Clearings;
 import java.util.List;
+import java.util.Objects;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -21,7 +25,7 @@ class TicketsTest {
     private final HotKeyCache cache = new HotKeyCache(1 << 20, new SystemClock());
 
     private boolean fills(long ticket) {
-        cache.put(MAP, KEY, ticket, new HotKeyCache.Entry(null, ConsistencyLevel.ONE, 0, List.of()));
+        cache.put(MAP, KEY, ticket, new HotKeyCache.Entry(null, ConsistencyLevel.ONE, 0, null, List.of()));
         return cache.find(MAP, KEY) != null;
     }
 
@@ -55,9 +59,42 @@ class TicketsTest {
                 .mapToObj(i -> Key.of(i, new byte[100_000]))
                 .toList();
         keys.forEach(key -> cache.put(
-                MAP, key, cache.ticket(MAP, key), new HotKeyCache.Entry(null, ConsistencyLevel.ONE, 0, List.of())));
+                MAP,
+                key,
+                cache.ticket(MAP, key),
+                new HotKeyCache.Entry(null, ConsistencyLevel.ONE, 0, null, List.of())));
 
         assertThat(keys.stream().filter(key -> cache.find(MAP, key) != null).count())
                 .isBetween(1L, 10L);
+    }
+
+    @Test
+    void aValueCountsTwiceOnlyWhileItsDecodedFormIsKept() {
+        List<Key> keys =
+                IntStream.range(0, 9).mapToObj(i -> Key.of(i, new byte[1])).toList();
+        Cell cell = Cell.of(new byte[100_000], new Version(1, new NodeId(1)));
+        keys.forEach(key -> cache.put(
+                MAP,
+                key,
+                cache.ticket(MAP, key),
+                new HotKeyCache.Entry(cell, ConsistencyLevel.ONE, 0, null, List.of())));
+        List<HotKeyCache.Entry> entries =
+                keys.stream().map(key -> cache.find(MAP, key)).toList();
+        assertThat(entries).doesNotContainNull();
+
+        IntStream.range(0, 9).forEach(i -> cache.keepDecoded(MAP, keys.get(i), entries.get(i), "decoded"));
+
+        assertThat(keys.stream().filter(key -> cache.find(MAP, key) != null)).hasSize(5);
+    }
+
+    @Test
+    void aDecodedFormBringsNoEntryBack() {
+        fills(cache.ticket(MAP, KEY));
+        HotKeyCache.Entry found = Objects.requireNonNull(cache.find(MAP, KEY));
+        cache.invalidate(MAP, KEY);
+
+        cache.keepDecoded(MAP, KEY, found, "decoded");
+
+        assertThat(cache.find(MAP, KEY)).isNull();
     }
 }

@@ -4,12 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.kvmesh.KvStore;
+import io.kvmesh.api.Admin;
 import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.HotKey;
 import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.KvMap;
 import io.kvmesh.api.MapSpec;
+import io.kvmesh.api.RingInfo;
 import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.SimMember;
 import java.nio.file.Path;
@@ -247,6 +249,63 @@ class HotKeyCacheTest {
         cached.delete("k");
         assertThat(cached.containsKey("k")).isFalse();
         cluster.finish();
+    }
+
+    @Test
+    void whatAReplicaReadFromItselfLastsUntilItsCopyIsWritten() {
+        SimCluster cluster = SimCluster.of(3).seed(14).start();
+        KvMap<String, String> writer = posts(cluster.member(0)).with(ConsistencyLevel.ALL);
+        writer.set("k", "old");
+        SimMember reader = cluster.member(1);
+        KvMap<String, String> cached =
+                reader.store().map(POSTS.cache(Duration.ofMillis(100))).with(ConsistencyLevel.ONE);
+        heat(cluster, reader, cached);
+
+        cluster.runFor(Duration.ofSeconds(1));
+        long reads = reader.store().admin().storage().reads().keyCount();
+        assertThat(cached.get("k")).isEqualTo("old");
+        assertThat(reader.store().admin().storage().reads().keyCount()).isEqualTo(reads);
+
+        writer.set("k", "new");
+        assertThat(cached.get("k")).isEqualTo("new");
+        cluster.finish();
+    }
+
+    /** Some keys move to the new member and stay there; others come back, changed, when it leaves. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void whatAReplicaReadFromItselfEndsWhenTheKeyHasMoved(boolean comesBack) {
+        SimCluster cluster = SimCluster.of(2)
+                .configure(builder -> builder.replicationFactor(1))
+                .seed(15);
+        cluster.member(0).start();
+        cluster.awaitAllAlive();
+        List<String> keys = IntStream.range(0, 30).mapToObj(i -> "k" + i).toList();
+        KvMap<String, String> cached = cluster.member(0)
+                .store()
+                .map(POSTS.cache(Duration.ofMillis(100)))
+                .with(ConsistencyLevel.ONE);
+        keys.forEach(key -> cached.set(key, "old"));
+        IntStream.range(0, 3).forEach(i -> keys.forEach(cached::get));
+
+        cluster.member(1).start();
+        cluster.awaitAllAlive();
+
+        keys.forEach(key -> posts(cluster.member(1)).set(key, "new"));
+        if (comesBack) {
+            cluster.member(1).store().admin().leave();
+            Admin admin = cluster.member(0).store().admin();
+            cluster.runUntil(
+                    "all keys are back",
+                    () -> admin.ring().phase() == RingInfo.Phase.STEADY
+                            && keys.stream()
+                                    .allMatch(key ->
+                                            admin.replicasOf("posts", key).equals(List.of(admin.nodeId()))),
+                    Duration.ofMinutes(5));
+        }
+        cluster.runFor(Duration.ofMillis(100));
+
+        assertThat(keys).map(cached::get).containsOnly("new");
     }
 
     @Test
