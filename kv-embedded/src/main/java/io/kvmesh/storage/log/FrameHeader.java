@@ -4,6 +4,7 @@ import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.model.MapId;
 import io.kvmesh.storage.record.Varints;
+import java.util.Arrays;
 
 /**
  * What stands in front of the records of a frame, or is a mark, as it is read. Not safe for several threads.
@@ -38,6 +39,9 @@ final class FrameHeader {
     static final int BYTES_MAX = 1 + 5 + 5 + 5 + MAP_BYTES + Varints.BYTES_MAX + CHECK_BYTES + CRC_BYTES;
 
     static final int MARK_BYTES_MAX = 1 + 5 + 5 + CHECK_BYTES + CRC_BYTES;
+
+    /** Most of what follows a torn end was never written, and is passed over in pieces of this size. */
+    private static final int SKIPPED_BYTES = 4_096;
 
     private final int segmentId;
     private final byte[] bytes;
@@ -190,10 +194,15 @@ final class FrameHeader {
     /** The greatest synced position that any intact frame at or behind an offset promises, or 0. */
     long syncedPositionMax(int from) {
         long promised = 0;
-        for (int offset = from; offset < bytes.length; offset++) {
-            if (bytes[offset] != 0 && isIntactAt(offset)) {
-                promised = Math.max(promised, syncedPosition);
+        byte[] zeros = new byte[SKIPPED_BYTES];
+        for (int piece = from; piece < bytes.length; ) {
+            int length = Math.min(SKIPPED_BYTES, bytes.length - piece);
+            if (!Arrays.equals(bytes, piece, piece + length, zeros, 0, length)) {
+                for (int offset = piece; offset < piece + length; offset++) {
+                    promised = isIntactAt(offset) ? Math.max(promised, syncedPosition) : promised;
+                }
             }
+            piece += length;
         }
         return promised;
     }
