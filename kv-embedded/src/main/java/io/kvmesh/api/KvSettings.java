@@ -337,7 +337,10 @@ public abstract class KvSettings<B extends KvSettings<B>> {
         return self();
     }
 
-    /** How long one operation may take before it fails. Default 2 s. */
+    /**
+     * How long one operation may take before it fails. Default 2 s. It does not cut short an access to this member's
+     * disk that the calling thread makes itself.
+     */
     public B operationTimeout(Duration value) {
         operationTimeout = Objects.requireNonNull(value, "operationTimeout");
         return self();

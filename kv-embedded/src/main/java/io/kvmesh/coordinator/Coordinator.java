@@ -98,6 +98,7 @@ public final class Coordinator implements Settler {
      * Starts a write; a null value writes a tombstone. The arrays must not change afterwards.
      *
      * @param timeToLiveMicros how long the value is there; {@link Cell#NEVER} if that has no end
+     * @param awaited whether this thread waits for the write next, so that the call may wait for the disk
      */
     public WriteOperation write(
             MapDescriptor map,
@@ -106,12 +107,14 @@ public final class Coordinator implements Settler {
             long timeToLiveMicros,
             ConsistencyLevel level,
             Quorum quorum,
+            boolean awaited,
             long deadlineNanos) {
         if (!level.isMajority() && !wroteLoosely) {
             wroteLoosely = true;
         }
         WriteOperation operation =
                 new WriteOperation(context, map, key, value, timeToLiveMicros, level, quorum, deadlineNanos);
+        operation.awaited = awaited;
         operation.start();
         return operation;
     }
@@ -282,12 +285,20 @@ public final class Coordinator implements Settler {
             ConsistencyLevel level,
             Function<@Nullable Cell, Step<R>> function,
             long deadlineNanos) {
-        if (context.isAlone()) {
-            LoneChange<R> operation = new LoneChange<>(context, map, key, function, deadlineNanos);
-            operation.start();
-            return operation;
-        }
-        return changeInMesh(map, key, level, function, Where.CALLER, deadlineNanos);
+        return context.isAlone()
+                ? changeAlone(map, key, function, true, deadlineNanos)
+                : changeInMesh(map, key, level, function, Where.CALLER, deadlineNanos);
+    }
+
+    private <R> LoneChange<R> changeAlone(
+            MapDescriptor map,
+            Key key,
+            Function<@Nullable Cell, Step<R>> function,
+            boolean awaited,
+            long deadlineNanos) {
+        LoneChange<R> operation = new LoneChange<>(context, map, key, function, awaited, deadlineNanos);
+        operation.start();
+        return operation;
     }
 
     /** As {@link #change}, with a function that runs in a thread of the store. */
@@ -298,7 +309,7 @@ public final class Coordinator implements Settler {
             Function<@Nullable Cell, Step<R>> function,
             long deadlineNanos) {
         if (context.isAlone()) {
-            LoneChange<R> operation = new LoneChange<>(context, map, key, function, deadlineNanos);
+            LoneChange<R> operation = new LoneChange<>(context, map, key, function, false, deadlineNanos);
             operation.startInBackground();
             return operation;
         }
@@ -335,7 +346,7 @@ public final class Coordinator implements Settler {
                     : Step.write(Clearings.value(until), null);
         };
         return context.isAlone()
-                ? change(Clearings.MAP, key, level, clearing, deadlineNanos)
+                ? changeAlone(Clearings.MAP, key, clearing, false, deadlineNanos)
                 : changeInMesh(Clearings.MAP, key, level, clearing, Where.ANYWHERE, deadlineNanos);
     }
 

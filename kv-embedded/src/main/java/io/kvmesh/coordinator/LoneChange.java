@@ -37,6 +37,8 @@ final class LoneChange<R> extends Operation<R> implements WriteCallback {
     private final MapDescriptor map;
     private final Key key;
     private final Function<@Nullable Cell, Step<R>> function;
+    private final boolean awaited;
+
     /** What the caller learns once the write is acknowledged. */
     private volatile @Nullable R result;
 
@@ -45,11 +47,13 @@ final class LoneChange<R> extends Operation<R> implements WriteCallback {
             MapDescriptor map,
             Key key,
             Function<@Nullable Cell, Step<R>> function,
+            boolean awaited,
             long deadlineNanos) {
         super(context, deadlineNanos);
         this.map = map;
         this.key = key;
         this.function = function;
+        this.awaited = awaited;
     }
 
     /** As {@link #start}, in a thread that may read the disk. */
@@ -116,6 +120,11 @@ final class LoneChange<R> extends Operation<R> implements WriteCallback {
     @Override
     public void onFailed(KvException reason) {
         fail(reason);
+    }
+
+    @Override
+    public boolean isAwaited() {
+        return awaited;
     }
 
     @Override

@@ -56,6 +56,9 @@ public final class WriteOperation extends Operation<Void> implements WriteRound.
     /** Whether it was sent to several replicas. */
     volatile boolean asksOthers;
 
+    /** Whether the thread that starts it waits for it next. Set before the start. */
+    boolean awaited;
+
     /** Null if it shares no round with others. */
     private volatile SharedWrites.@Nullable Place place;
     /** Whether it is open if a round before this one left the cell anywhere. */
@@ -179,7 +182,7 @@ public final class WriteOperation extends Operation<Void> implements WriteRound.
         try {
             ReplicaPlan plan = plan();
             if (context.isAlone()) {
-                follow(new LoneChange<>(context, map, key, present -> step(), deadlineNanos));
+                follow(new LoneChange<>(context, map, key, present -> step(), false, deadlineNanos));
             } else if (!plan.decides()) {
                 stampAgain(failed);
             } else if (failed.isDead() && plan.isPossible() && claimStamp()) {
@@ -195,6 +198,12 @@ public final class WriteOperation extends Operation<Void> implements WriteRound.
         } catch (KvException e) {
             fail(timeout("it cannot be written again with a newer stamp: " + e.getMessage()));
         }
+    }
+
+    /** In a mesh other replicas may be enough for the caller while this member's disk stalls. */
+    @Override
+    public boolean isAwaitedAlone() {
+        return awaited && context.isAlone();
     }
 
     private Step<Void> step() {

@@ -146,6 +146,11 @@ final class WriteRound implements FailureLog.Asker, Replica.VoteCallback, Missed
 
         /** Whether a newer version is of a write that began on this member after this one. */
         boolean beganLaterHere(Version newer);
+
+        /** Whether the thread that starts a round will wait for it, and for no other member. */
+        default boolean isAwaitedAlone() {
+            return false;
+        }
     }
 
     /**
@@ -267,6 +272,11 @@ final class WriteRound implements FailureLog.Asker, Replica.VoteCallback, Missed
         } else {
             onOlder(context.self(), newerHere, context.replica().neverHad(map.id(), key, cell.version()));
         }
+    }
+
+    @Override
+    public boolean isAwaited() {
+        return owner.isAwaitedAlone();
     }
 
     @Override

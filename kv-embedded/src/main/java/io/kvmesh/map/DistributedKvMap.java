@@ -152,7 +152,7 @@ public final class DistributedKvMap<K, V> extends AbstractMap<K, V> implements K
         long deadlineNanos = state.deadlineFromNow();
         V old = state.decodeIfPossible(
                 state.read(key, levels.read(), deadlineNanos).await());
-        state.write(key, encoded, levels, deadlineNanos).await();
+        state.writeNow(key, encoded, levels, deadlineNanos);
         return old;
     }
 
@@ -161,16 +161,12 @@ public final class DistributedKvMap<K, V> extends AbstractMap<K, V> implements K
         Key storageKey = state.key(key);
         byte[] encoded = state.encodeValue(value);
         state.bulk()
-                .inTurn(
-                        1,
-                        encoded.length,
-                        () -> state.write(storageKey, encoded, levels, state.deadlineFromNow())
-                                .await());
+                .inTurn(1, encoded.length, () -> state.writeNow(storageKey, encoded, levels, state.deadlineFromNow()));
     }
 
     @Override
     public void delete(K key) {
-        state.write(state.key(key), null, levels, state.deadlineFromNow()).await();
+        state.writeNow(state.key(key), null, levels, state.deadlineFromNow());
     }
 
     @Override

@@ -508,7 +508,18 @@ public final class MapState<K, V> {
     /** @param outer what the function that made this call changes */
     private record Changing(Key key, @Nullable Changing outer) {}
 
+    /** Starts a write; a null value deletes. */
     WriteOperation write(Key key, byte @Nullable [] value, Levels levels, long deadlineNanos) {
+        return write(key, value, levels, false, deadlineNanos);
+    }
+
+    /** Writes, and waits for the end. */
+    @Nullable
+    Void writeNow(Key key, byte @Nullable [] value, Levels levels, long deadlineNanos) {
+        return write(key, value, levels, true, deadlineNanos).await();
+    }
+
+    private WriteOperation write(Key key, byte @Nullable [] value, Levels levels, boolean awaited, long deadlineNanos) {
         requireOpen();
         requireNotChanging(key);
         coordinator.hotKeys().count(id(), key, 1);
@@ -526,6 +537,7 @@ public final class MapState<K, V> {
                                 timeToLiveMicros(levels),
                                 levels.write(),
                                 levels.writeQuorum(),
+                                awaited,
                                 deadlineNanos));
     }
 

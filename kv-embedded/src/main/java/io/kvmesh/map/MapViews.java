@@ -240,7 +240,7 @@ final class MapViews<K, V> {
                 throw new IllegalStateException("next() was not called, or its key was removed already");
             }
             removable = null;
-            state.write(removed, null, levels, state.deadlineFromNow()).await();
+            state.writeNow(removed, null, levels, state.deadlineFromNow());
         }
     }
 }

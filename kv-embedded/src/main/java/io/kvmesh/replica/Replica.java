@@ -174,6 +174,11 @@ public final class Replica {
             public void onFailed(KvException reason) {
                 callback.onFailed(reason);
             }
+
+            @Override
+            public boolean isAwaited() {
+                return callback.isAwaited();
+            }
         };
     }
 

@@ -3,6 +3,7 @@ package io.kvmesh.storage;
 import io.kvmesh.api.Durability;
 import io.kvmesh.api.KvException;
 import io.kvmesh.model.Version;
+import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
@@ -17,6 +18,9 @@ import org.slf4j.LoggerFactory;
  *
  * <p>PERIODIC: at once; the first write after a sync schedules the next one, so that an idle store has no timer. SYNC:
  * when a sync that began after the write's append has ended; all writes that came meanwhile share the next sync.
+ *
+ * <p>Syncs run on the log lane. A single writer that waits anyway syncs in its own thread while the disk is quick:
+ * waking the lane and being woken by it would take a third of its time.
  */
 final class LogSyncer {
     private static final Logger LOG = LoggerFactory.getLogger(LogSyncer.class);
@@ -26,6 +30,9 @@ final class LogSyncer {
 
     /** How long to wait after an error, as for lack of memory, before the log is synced again. */
     private static final long RETRY_NANOS = 100_000_000L;
+
+    /** Beside a slower sync the way over the lane hardly counts, and it lets a caller give up on a stalled disk. */
+    static final long QUICK_NANOS = 1_000_000L;
 
     /** A write that waits, and leads to the one that came after it: to join two lines of them takes no memory. */
     private static final class Waiting {
@@ -42,6 +49,7 @@ final class LogSyncer {
     }
 
     private final CommitLog log;
+    private final Clock clock;
     private final ReadOnlyLatch latch;
     private final Durability durability;
     private final long syncIntervalNanos;
@@ -53,12 +61,24 @@ final class LogSyncer {
     private @Nullable Waiting last;
     private int waitingWrites;
 
+    private int syncsUnderWay;
+
+    /** Whether the last sync was quick, and was for one write. */
+    private boolean singleAndQuick;
+
     private boolean closed;
 
     private volatile boolean full;
 
-    LogSyncer(CommitLog log, Scheduler scheduler, ReadOnlyLatch latch, Durability durability, long syncIntervalNanos) {
+    LogSyncer(
+            CommitLog log,
+            Clock clock,
+            Scheduler scheduler,
+            ReadOnlyLatch latch,
+            Durability durability,
+            long syncIntervalNanos) {
         this.log = log;
+        this.clock = clock;
         this.latch = latch;
         this.durability = durability;
         this.syncIntervalNanos = syncIntervalNanos;
@@ -79,6 +99,7 @@ final class LogSyncer {
         }
         Waiting write = new Waiting(callback, newer);
         boolean late;
+        boolean single;
         synchronized (monitor) {
             if (last == null) {
                 first = write;
@@ -89,12 +110,25 @@ final class LogSyncer {
             waitingWrites++;
             full = waitingWrites >= WAITING_WRITES_MAX;
             late = closed;
+            single = singleAndQuick && waitingWrites == 1 && syncsUnderWay == 0;
         }
         if (late) {
             // The write was appended before the store closed; nobody else will sync any more.
             run();
+        } else if (single && callback.isAwaited()) {
+            runHere();
         } else {
             syncing.runSoon();
+        }
+    }
+
+    private void runHere() {
+        try {
+            run();
+        } catch (RuntimeException | Error e) {
+            // As for lack of memory: the writes that were put back must not wait for the next one.
+            syncing.runSoon();
+            throw e;
         }
     }
 
@@ -128,6 +162,7 @@ final class LogSyncer {
 
     /** Syncs the log in the calling thread and acknowledges what that covers. */
     private void sync() throws IOException {
+        long beganNanos = clock.monotonicNanos();
         Waiting covered = takeWaiting();
         IOException failure = null;
         KvException reason = null;
@@ -141,6 +176,7 @@ final class LogSyncer {
             }
             ended = true;
         } finally {
+            noteEnd(covered != null && covered.next == null && clock.monotonicNanos() - beganNanos < QUICK_NANOS);
             if (!ended) {
                 putBack(covered);
             }
@@ -158,7 +194,15 @@ final class LogSyncer {
             last = null;
             waitingWrites = 0;
             full = false;
+            syncsUnderWay++;
             return taken;
+        }
+    }
+
+    private void noteEnd(boolean wasSingleAndQuick) {
+        synchronized (monitor) {
+            syncsUnderWay--;
+            singleAndQuick = wasSingleAndQuick;
         }
     }
 

@@ -107,7 +107,7 @@ public final class StorageEngine implements AutoCloseable {
         this.latch = opening.latch;
         this.appendLock = opening.appendLock;
         this.damages = new Damages(opening.files, config, opening, this::flush);
-        this.syncer = new LogSyncer(log, scheduler, latch, config.durability(), config.syncIntervalNanos());
+        this.syncer = new LogSyncer(log, clock, scheduler, latch, config.durability(), config.syncIntervalNanos());
         this.throttle = new WriteThrottle(clock, scheduler, List.of(opening.budget, compactor.pressure()));
         this.copies = opening.copies(this::ensureOpen);
         this.figures = new StorageFigures(clock, opening, throttle, damages);

@@ -16,4 +16,9 @@ public interface WriteCallback {
 
     /** The write was refused or failed. It is not acknowledged; whether it survives a restart is not known. */
     void onFailed(KvException reason);
+
+    /** Whether the writing thread has nothing to do but wait for this write, so that it may sync the log itself. */
+    default boolean isAwaited() {
+        return false;
+    }
 }

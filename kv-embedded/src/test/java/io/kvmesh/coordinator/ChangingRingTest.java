@@ -141,7 +141,7 @@ class ChangingRingTest {
 
     private WriteOperation write() {
         return coordinator.write(
-                MAP, KEY, new byte[] {7}, Cell.NEVER, ConsistencyLevel.QUORUM, Quorum.STRICT, FAR_NANOS);
+                MAP, KEY, new byte[] {7}, Cell.NEVER, ConsistencyLevel.QUORUM, Quorum.STRICT, false, FAR_NANOS);
     }
 
     private ReadOperation read() {

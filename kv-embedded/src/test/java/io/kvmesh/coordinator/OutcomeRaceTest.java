@@ -112,7 +112,14 @@ class OutcomeRaceTest {
         Coordinator coordinator = new Coordinator(context());
         for (int round = 0; round < ROUNDS; round++) {
             WriteOperation operation = coordinator.write(
-                    MAP, KEY, new byte[] {1}, Cell.NEVER, ConsistencyLevel.QUORUM, Quorum.STRICT, DEADLINE_NANOS);
+                    MAP,
+                    KEY,
+                    new byte[] {1},
+                    Cell.NEVER,
+                    ConsistencyLevel.QUORUM,
+                    Quorum.STRICT,
+                    false,
+                    DEADLINE_NANOS);
             List<Reply> replies = race(operation, WRITE_REPLIES);
             KvException failure = operation.failureNow();
             long acknowledged = count(replies, Reply.WRITTEN) + count(replies, Reply.NEWER);

@@ -118,6 +118,7 @@ class WriteDeliveryTest {
                 Cell.NEVER,
                 ConsistencyLevel.ALL,
                 Quorum.STRICT,
+                false,
                 clock.monotonicNanos() + TIMEOUT_NANOS);
         List<ReplyHandler> waiting = messenger.waiting();
         return waiting.get(waiting.size() - 1);

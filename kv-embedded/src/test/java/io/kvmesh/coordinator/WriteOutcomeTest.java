@@ -260,9 +260,23 @@ class WriteOutcomeTest {
                 .toBytes();
     }
 
+    /** Its own copy may be written by a thread of the transport, which must never wait for a sync. */
+    @Test
+    void theWriteOfAMemberLeavesSyncsToTheLogLane() {
+        assertThat(write(coordinator(inTheWest()), ConsistencyLevel.ONE).isAwaitedAlone())
+                .isFalse();
+    }
+
     private WriteOperation write(Coordinator coordinator, ConsistencyLevel level) {
         return coordinator.write(
-                MAP, KEY, new byte[] {7}, Cell.NEVER, level, Quorum.STRICT, clock.monotonicNanos() + TIMEOUT_NANOS);
+                MAP,
+                KEY,
+                new byte[] {7},
+                Cell.NEVER,
+                level,
+                Quorum.STRICT,
+                true,
+                clock.monotonicNanos() + TIMEOUT_NANOS);
     }
 
     /** The coordinator has no place in the ring, and sends to each replica. */

@@ -7,6 +7,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.kvmesh.api.Durability;
 import io.kvmesh.api.StoreReadOnlyException;
+import io.kvmesh.model.Mutation;
+import io.kvmesh.runtime.Clock;
 import io.kvmesh.storage.StorageFixture.Result;
 import java.nio.file.Path;
 import org.junit.jupiter.api.BeforeEach;
@@ -21,6 +23,8 @@ class GroupCommitTest {
 
     private StorageFixture fixture = new StorageFixture(Path.of("unset"));
 
+    private long stepNanos;
+
     @BeforeEach
     void createFixture() {
         fixture = new StorageFixture(temporary.resolve("store"));
@@ -30,6 +34,88 @@ class GroupCommitTest {
         StorageEngine engine = fixture.open(fixture.config(Durability.SYNC, 1024 * 1024, 1024 * 1024));
         fixture.scheduler.runOffered();
         return engine;
+    }
+
+    /** With a clock that moves by {@link #stepNanos} at each look, after a sync for one write. */
+    private StorageEngine openAfterSingleWrite() {
+        fixture.clock = new Clock() {
+            private long nowNanos;
+
+            @Override
+            public long wallMicros() {
+                return 1;
+            }
+
+            @Override
+            public long monotonicNanos() {
+                nowNanos += stepNanos;
+                return nowNanos;
+            }
+        };
+        StorageEngine engine = open();
+        write(engine, "first", cell("1", 1));
+        fixture.scheduler.runOffered();
+        return engine;
+    }
+
+    private static Result writeAwaited(StorageEngine engine) {
+        Result result = new Result();
+        result.awaited = true;
+        engine.write(new Mutation(StorageFixture.CITIES.id(), StorageFixture.key("oslo"), cell("1", 10)), result);
+        return result;
+    }
+
+    @Test
+    void aSingleWriterThatWaitsAnywaySyncsItself() {
+        StorageEngine engine = openAfterSingleWrite();
+        long before = logSyncs();
+
+        assertThat(writeAwaited(engine).written).isTrue();
+        assertThat(writeAwaited(engine).written).isTrue();
+
+        assertThat(logSyncs()).isEqualTo(before + 2);
+        assertThat(write(engine, "rome", cell("2", 20)).written)
+                .as("one that does not wait")
+                .isFalse();
+        assertThat(writeAwaited(engine).written)
+                .as("one that is not the only one")
+                .isFalse();
+        fixture.scheduler.runOffered();
+        assertThat(writeAwaited(engine).written)
+                .as("one after a sync for several")
+                .isFalse();
+        engine.close();
+    }
+
+    @Test
+    void afterASlowSyncTheLaneSyncsUntilOneIsQuick() {
+        StorageEngine engine = openAfterSingleWrite();
+        stepNanos = LogSyncer.QUICK_NANOS;
+        assertThat(writeAwaited(engine).written).isTrue();
+
+        stepNanos = 0;
+        Result next = writeAwaited(engine);
+        assertThat(next.written).isFalse();
+        fixture.scheduler.runOffered();
+
+        assertThat(next.written).isTrue();
+        assertThat(writeAwaited(engine).written).isTrue();
+        engine.close();
+    }
+
+    @Test
+    void aWriterWhoseOwnSyncFailsIsToldOnce() {
+        StorageEngine engine = openAfterSingleWrite();
+        fixture.files.failAfter(0);
+
+        Result result = writeAwaited(engine);
+        fixture.files.heal();
+
+        assertThat(result.failure)
+                .isInstanceOf(StoreReadOnlyException.class)
+                .hasMessageContaining("syncing the commit log");
+        assertThat(result.calls.get()).isEqualTo(1);
+        engine.close();
     }
 
     private long logSyncs() {

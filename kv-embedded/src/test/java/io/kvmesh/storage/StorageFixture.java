@@ -93,6 +93,7 @@ final class StorageFixture {
     /** What became of one write. */
     static final class Result implements WriteCallback {
         final AtomicInteger calls = new AtomicInteger();
+        boolean awaited;
         volatile boolean written;
         volatile @Nullable Version newer;
         volatile @Nullable KvException failure;
@@ -109,6 +110,11 @@ final class StorageFixture {
         public void onFailed(KvException reason) {
             failure = reason;
             calls.incrementAndGet();
+        }
+
+        @Override
+        public boolean isAwaited() {
+            return awaited;
         }
     }
 

@@ -22,6 +22,11 @@ final class PendingWrite implements WriteCallback {
         end(reason);
     }
 
+    @Override
+    public boolean isAwaited() {
+        return true;
+    }
+
     private void end(@Nullable RuntimeException reason) {
         failure = reason;
         done = true;
