@@ -87,15 +87,10 @@ final class Connections implements AutoCloseable {
     private int busyThreads;
     private long reservedBytes;
 
-    /** Since when each is idle, the eldest first. Confined to the watching thread, as the next two are. */
+    /** Since when each is idle, the eldest first. Confined to the watching thread. */
     private final Map<Connection, Long> idle = new LinkedHashMap<>();
 
-    private long lookedNanos = System.nanoTime();
-    private long pausedNanos = lookedNanos;
-
-    /** When a thread has last taken a connection that waited. */
-    private volatile long takenNanos = lookedNanos;
-
+    private final Patience patience = new Patience(System.nanoTime());
     private final CountDownLatch ended = new CountDownLatch(1);
     private volatile boolean closed;
 
@@ -233,20 +228,46 @@ final class Connections implements AutoCloseable {
         makeRoom(nowNanos);
     }
 
-    /**
-     * Frees threads for the connections that wait. A thread that gets no processor looks like one that waits for its
-     * client. So clients have ten times as long while the queue moves, and none goes right after a pause of this JVM.
-     */
+    /** Frees threads for the connections that wait. */
     private void makeRoom(long nowNanos) {
-        if (nowNanos - lookedNanos > PAUSE_NANOS) {
-            pausedNanos = nowNanos;
+        long patienceNanos = patience.look(nowNanos);
+        if (!ready.isEmpty()) {
+            stalled(patienceNanos).stream().limit(ready.size()).forEach(Connection::close);
         }
-        lookedNanos = nowNanos;
-        if (!ready.isEmpty() && nowNanos - pausedNanos > STALL_NANOS) {
-            boolean isStuck = nowNanos - takenNanos > STALL_NANOS;
-            stalled(isStuck ? STALL_NANOS : 10 * STALL_NANOS).stream()
-                    .limit(ready.size())
-                    .forEach(Connection::close);
+    }
+
+    /**
+     * How long a client may be waited for while other connections wait for a thread. One thread looks; any may take.
+     *
+     * <p>A thread that gets no processor looks like one that waits for its client. So clients have ten times as long
+     * while the queue moves, and none goes right after a pause of this JVM.
+     */
+    static final class Patience {
+        private long lookedNanos;
+        private long pausedNanos;
+        private volatile long takenNanos;
+
+        Patience(long nowNanos) {
+            lookedNanos = nowNanos;
+            pausedNanos = nowNanos;
+            takenNanos = nowNanos;
+        }
+
+        /** A thread has asked for the next connection that waits. */
+        void taken(long nowNanos) {
+            takenNanos = nowNanos;
+        }
+
+        /** To be called at each look of the watching thread. {@link Long#MAX_VALUE} if no client is to go. */
+        long look(long nowNanos) {
+            if (nowNanos - lookedNanos > PAUSE_NANOS) {
+                pausedNanos = nowNanos;
+            }
+            lookedNanos = nowNanos;
+            if (nowNanos - pausedNanos <= STALL_NANOS) {
+                return Long.MAX_VALUE;
+            }
+            return nowNanos - takenNanos > STALL_NANOS ? STALL_NANOS : 10 * STALL_NANOS;
         }
     }
 
@@ -276,7 +297,7 @@ final class Connections implements AutoCloseable {
 
     private synchronized @Nullable Connection next() {
         Connection connection = ready.poll();
-        takenNanos = System.nanoTime();
+        patience.taken(System.nanoTime());
         busyThreads -= connection == null ? 1 : 0;
         return connection;
     }

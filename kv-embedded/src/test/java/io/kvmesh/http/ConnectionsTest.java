@@ -22,6 +22,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.LongStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -265,5 +266,20 @@ class ConnectionsTest {
                 .noneMatch(thread -> thread.getName().startsWith("kvmesh-http-")));
         store = Http.store(directory).http(port).open();
         assertThat(Http.of(store).get("/health").status()).isEqualTo(200);
+    }
+
+    @Test
+    void clientsAreNotBlamedForTheTimeInWhichTheServerLacksAProcessor() {
+        long milli = 1_000_000;
+        Connections.Patience patience = new Connections.Patience(0);
+        LongStream.rangeClosed(1, 10).forEach(look -> patience.look(25 * look * milli));
+        assertThat(patience.look(275 * milli)).as("no thread comes free").isEqualTo(100 * milli);
+
+        patience.taken(290 * milli);
+        assertThat(patience.look(300 * milli)).as("the queue moves").isEqualTo(1_000 * milli);
+
+        assertThat(patience.look(900 * milli)).as("after a pause").isEqualTo(Long.MAX_VALUE);
+        assertThat(patience.look(975 * milli)).isEqualTo(Long.MAX_VALUE);
+        assertThat(patience.look(1_025 * milli)).isEqualTo(100 * milli);
     }
 }

@@ -37,11 +37,7 @@ final class Programs {
     /** What a program prints that must succeed. */
     static String run(Path directory, String input, String... command) throws IOException, InterruptedException {
         Path output = Files.createTempFile(directory, "output", null);
-        Process process = new ProcessBuilder(command)
-                .directory(directory.toFile())
-                .redirectErrorStream(true)
-                .redirectOutput(output.toFile())
-                .start();
+        Process process = start(directory, output, command);
         try {
             try (Writer in = process.outputWriter(StandardCharsets.UTF_8)) {
                 in.write(input);
@@ -59,11 +55,7 @@ final class Programs {
     /** Starts a server, and returns it with the port that it names in its output. */
     static Server serve(Path directory, String portPattern, String... command) throws IOException {
         Path output = Files.createTempFile(directory, "output", null);
-        Process process = new ProcessBuilder(command)
-                .directory(directory.toFile())
-                .redirectErrorStream(true)
-                .redirectOutput(output.toFile())
-                .start();
+        Process process = start(directory, output, command);
         try {
             Matcher port = await().atMost(Duration.ofMinutes(1))
                     .until(() -> Pattern.compile(portPattern).matcher(Files.readString(output)), Matcher::find);
@@ -78,6 +70,14 @@ final class Programs {
             process.destroyForcibly();
             throw new AssertionError(Files.readString(output), e);
         }
+    }
+
+    private static Process start(Path directory, Path output, String... command) throws IOException {
+        return new ProcessBuilder(command)
+                .directory(directory.toFile())
+                .redirectErrorStream(true)
+                .redirectOutput(output.toFile())
+                .start();
     }
 
     record Server(Process process, Http http) implements AutoCloseable {
