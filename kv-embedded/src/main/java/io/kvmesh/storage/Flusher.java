@@ -2,6 +2,7 @@ package io.kvmesh.storage;
 
 import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.api.StoreReadOnlyException;
+import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.FileSystem;
 import io.kvmesh.runtime.Invariants;
 import io.kvmesh.runtime.Job;
@@ -19,6 +20,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -35,8 +37,11 @@ import org.slf4j.LoggerFactory;
  *   <li>When older log segments are needed by no map any more, the manifest says so, and they are deleted.
  * </ol>
  *
- * Before step 2 nothing is lost when it fails: memtable and log are still there. An error, as for lack of memory, is no
- * failure of the disk: the flush is tried again.
+ * While callers are active, the lane pauses within step 1. Replicas fill their memtables at the same time, and a flush
+ * at full speed would take a processor from callers on all of them. Whoever needs the table finishes it at once.
+ *
+ * <p>Before step 2 nothing is lost when it fails: memtable and log are still there. An error, as for lack of memory, is
+ * no failure of the disk: the flush is tried again.
  */
 final class Flusher {
     private static final Logger LOG = LoggerFactory.getLogger(Flusher.class);
@@ -46,10 +51,21 @@ final class Flusher {
     /** How long to wait after an error before the next attempt. */
     private static final long RETRY_NANOS = 1_000_000_000L;
 
+    /** Takes a fraction of a millisecond to write. */
+    static final int STEP_BYTES = 128 * 1024;
+
+    /** A flush pauses for so many times what its step took. */
+    private static final int PAUSE_FOR_CALLERS = 6;
+
+    private static final long PAUSE_NANOS_MAX = 5_000_000L;
+
     /** A table that the manifest has, of a memtable that readers still look into. */
     private record Written(MapStore map, Memtable memtable, TableReader table) {}
 
     private final FileSystem files;
+    private final Clock clock;
+    private final MemtableBudget budget;
+    private final LongSupplier callerActivity;
     private final TableFiles tableFiles;
     private final BlockCache cache;
     private final Manifest manifest;
@@ -65,28 +81,26 @@ final class Flusher {
     private volatile boolean closing;
     /** Guarded by the flush lock. */
     private boolean closed;
+    /** The table that is being written, or has paused. Guarded by the flush lock. */
+    private @Nullable Flush begun;
+
     /** What an error has kept from taking its memtable's place. Guarded by the flush lock. */
     private @Nullable Written written;
     /** Absent while the log is recovered, when no segment may be dropped yet. */
     private volatile @Nullable CommitLog log;
 
-    Flusher(
-            FileSystem files,
-            Scheduler scheduler,
-            StorageConfig config,
-            BlockCache cache,
-            Manifest manifest,
-            MapRegistry maps,
-            ReadOnlyLatch latch,
-            ReentrantLock appendLock,
-            Runnable whenFlushed) {
-        this.files = files;
+    /** @param opening has its files, cache, manifest, maps and budget by now */
+    Flusher(StorageOpening opening, StorageConfig config, Clock clock, Scheduler scheduler, Runnable whenFlushed) {
+        this.files = opening.files;
+        this.clock = clock;
+        this.budget = opening.budget;
+        this.callerActivity = opening::callerActivity;
         this.tableFiles = TableFiles.in(config.directory());
-        this.cache = cache;
-        this.manifest = manifest;
-        this.maps = maps;
-        this.latch = latch;
-        this.appendLock = appendLock;
+        this.cache = opening.cache;
+        this.manifest = opening.manifest;
+        this.maps = opening.maps;
+        this.latch = opening.latch;
+        this.appendLock = opening.appendLock;
         this.whenFlushed = whenFlushed;
         this.flushing = scheduler.job(Lane.FLUSH, "flushing memtables", RETRY_NANOS, this::run);
     }
@@ -103,8 +117,8 @@ final class Flusher {
 
     private long run() {
         try {
-            if (!latch.isClosed() && !closing) {
-                flushWaiting();
+            if (!closing) {
+                return flushWaiting(Long.MAX_VALUE, true);
             }
         } catch (StoreReadOnlyException | StoreClosedException e) {
             // The store knows already, and the memtables are still in the log.
@@ -119,11 +133,15 @@ final class Flusher {
      * @throws StoreReadOnlyException if that fails, or failed before
      */
     void flushWaiting() {
-        flushWaiting(Long.MAX_VALUE);
+        flushWaiting(Long.MAX_VALUE, false);
     }
 
-    /** As {@link #flushWaiting()}, but only memtables that end at this position of the log or before. */
-    private void flushWaiting(long positionMax) {
+    /**
+     * As {@link #flushWaiting()}, but only memtables that end at this position of the log or before.
+     *
+     * @return after how many nanoseconds to go on; {@link Job#WHEN_ASKED} if all is done
+     */
+    private long flushWaiting(long positionMax, boolean mayPause) {
         flushLock.lock();
         try {
             if (closed) {
@@ -131,9 +149,16 @@ final class Flusher {
             }
             StoreReadOnlyException refusal = latch.refusal();
             if (refusal != null) {
+                discardBegun(refusal);
                 throw refusal;
             }
+            long pauseNanos = mayPause ? writeUntilPause() : 0;
+            if (pauseNanos > 0) {
+                dropLog();
+                return pauseNanos;
+            }
             flushAll(positionMax);
+            return Job.WHEN_ASKED;
         } catch (StoreReadOnlyException | StoreClosedException e) {
             throw e;
         } catch (IOException | RuntimeException e) {
@@ -143,13 +168,48 @@ final class Flusher {
         }
     }
 
+    /** Returns how long to pause; 0 if the records of the oldest memtable of a map are written, or none waits. */
+    private long writeUntilPause() throws IOException {
+        replaceMemtable();
+        for (MapStore map : maps.all()) {
+            List<Memtable> waiting = map.view().waiting();
+            if (begun == null && !waiting.isEmpty()) {
+                begun = new Flush(map, waiting.get(waiting.size() - 1));
+            }
+        }
+        Flush flush = begun;
+        long pauseNanos = 0;
+        while (flush != null && pauseNanos == 0) {
+            long beganNanos = clock.monotonicNanos();
+            if (!flush.write(STEP_BYTES)) {
+                break;
+            }
+            if (flush.mayPause()) {
+                pauseNanos = Math.min(PAUSE_NANOS_MAX, PAUSE_FOR_CALLERS * (clock.monotonicNanos() - beganNanos));
+            }
+        }
+        return pauseNanos;
+    }
+
+    private void discardBegun(Throwable reason) {
+        Flush flush = begun;
+        begun = null;
+        if (flush != null) {
+            flush.sink.discard(reason);
+        }
+    }
+
     private void flushAll(long positionMax) throws IOException {
         replaceMemtable();
+        if (begun != null) {
+            finish(begun);
+        }
         for (MapStore map : maps.all()) {
             List<Memtable> waiting = map.view().waiting();
             for (int i = waiting.size() - 1; i >= 0; i--) {
                 if (waiting.get(i).sealedPosition() <= positionMax) {
-                    flush(map, waiting.get(i));
+                    begun = new Flush(map, waiting.get(i));
+                    finish(begun);
                 }
             }
         }
@@ -168,7 +228,7 @@ final class Flusher {
                 flushWaiting();
                 position = setAllAside();
             }
-            flushWaiting(position);
+            flushWaiting(position, false);
             return look.get();
         } finally {
             flushLock.unlock();
@@ -182,6 +242,7 @@ final class Flusher {
             if (closing) {
                 throw new StoreClosedException("the store was closed");
             }
+            discardBegun(new IOException("no open file is trusted after a failure of the disk"));
             manifest.renew();
             flushAll(Long.MAX_VALUE);
             Invariants.check(setAllAside() != NOT_SET_ASIDE, "no memtable waits after a flush of all");
@@ -211,8 +272,10 @@ final class Flusher {
         }
     }
 
-    private void flush(MapStore map, Memtable memtable) throws IOException {
-        TableReader table = writeTable(map, memtable);
+    private void finish(Flush flush) throws IOException {
+        MapStore map = flush.map;
+        Memtable memtable = flush.memtable;
+        TableReader table = flush.finish();
         Written added = null;
         try {
             List<ManifestItem> items = new ArrayList<>(ManifestItem.added(table));
@@ -248,26 +311,71 @@ final class Flusher {
         }
     }
 
-    private TableReader writeTable(MapStore map, Memtable memtable) throws IOException {
-        TableSink sink = new TableSink(
-                files,
-                tableFiles,
-                manifest,
-                cache,
-                map.tableOptions(),
-                map.descriptor().id());
-        try {
-            MemtableScan records = memtable.scanBeforeRelease();
-            while (records.next()) {
-                if (closing) {
-                    throw new StoreClosedException("the store was closed during a flush");
+    /** The table of one memtable while it is written. After a failure nothing is left of it. */
+    private final class Flush {
+        final MapStore map;
+        final Memtable memtable;
+        final TableSink sink;
+        private final MemtableScan records;
+        private final long bytesAtFirst = budget.totalBytes();
+        private long activity = callerActivity.getAsLong();
+        private int recordsWritten;
+
+        Flush(MapStore map, Memtable memtable) {
+            this.map = map;
+            this.memtable = memtable;
+            this.records = memtable.scanBeforeRelease();
+            this.sink = new TableSink(
+                    files,
+                    tableFiles,
+                    manifest,
+                    cache,
+                    map.tableOptions(),
+                    map.descriptor().id());
+        }
+
+        /** Writes records until their bytes reach a bound. False if there are no more. */
+        boolean write(long bytesMax) throws IOException {
+            try {
+                long bytes = 0;
+                while (bytes < bytesMax && records.next()) {
+                    if (closing) {
+                        throw new StoreClosedException("the store was closed during a flush");
+                    }
+                    sink.add(records.record());
+                    bytes += records.record().keyLength() + records.record().valueLength() + Long.BYTES;
+                    recordsWritten++;
                 }
-                sink.add(records.record());
+                return bytes >= bytesMax;
+            } catch (Throwable e) {
+                discardBegun(e);
+                throw e;
             }
-            return sink.finish().get(0);
-        } catch (Throwable e) {
-            sink.discard(e);
-            throw e;
+        }
+
+        /**
+         * Whether callers were active since the last question, and nothing presses. The flush keeps twice the pace of
+         * the writers, so its pauses never slow them down.
+         */
+        boolean mayPause() {
+            long before = activity;
+            activity = callerActivity.getAsLong();
+            double freedBytes = (double) memtable.bytes() * recordsWritten / memtable.count();
+            return activity != before
+                    && budget.waitingBytes() == memtable.bytes()
+                    && 2.0 * (budget.totalBytes() - bytesAtFirst) < freedBytes;
+        }
+
+        TableReader finish() throws IOException {
+            write(Long.MAX_VALUE);
+            try {
+                TableReader table = sink.finish().get(0);
+                begun = null;
+                return table;
+            } catch (Throwable e) {
+                discardBegun(e);
+                throw e;
+            }
         }
     }
 
@@ -316,6 +424,7 @@ final class Flusher {
         flushLock.lock();
         try {
             closed = true;
+            discardBegun(new StoreClosedException("the store was closed during a flush"));
         } finally {
             flushLock.unlock();
         }

@@ -78,6 +78,11 @@ final class MemtableBudget implements WritePressure {
         return REFUSED_FACTOR * Math.max(BUDGET_BYTES_MIN, budgetBytes);
     }
 
+    /** Of those that are set aside. */
+    long waitingBytes() {
+        return waitingBytes;
+    }
+
     long totalBytes() {
         return activeBytes + waitingBytes;
     }

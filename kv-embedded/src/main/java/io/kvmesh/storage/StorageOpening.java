@@ -105,8 +105,7 @@ final class StorageOpening {
             compactor = new Compactor(
                     files, clock, scheduler, config, cache, manifest, maps, latch, appendLock, this::callerActivity);
             rewrites = new Rewrites(clock, maps, compactor);
-            flusher = new Flusher(
-                    files, scheduler, config, cache, manifest, maps, latch, appendLock, compactor::schedule);
+            flusher = new Flusher(this, config, clock, scheduler, compactor::schedule);
             openMaps();
             LogRecovery recovery = replay();
             loadClearings();
