@@ -51,7 +51,7 @@ final class KeyFilter {
     }
 
     private int wordOf(long spread) {
-        return (int) ((spread >>> 32) * words.length >>> 32);
+        return (int) (((spread >>> 32) * words.length) >>> 32);
     }
 
     /** A shift takes the lowest six bits of its distance. */

@@ -7,6 +7,7 @@ import io.kvmesh.model.Key;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.Version;
 import java.nio.charset.StandardCharsets;
+import java.util.Objects;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -37,7 +38,7 @@ class KeyFilterTest {
         IntStream.range(0, keys).forEach(i -> memtable.put(key(i), newer, 2));
 
         assertThat(memtable.count()).isEqualTo(keys);
-        assertThat(IntStream.range(0, keys).allMatch(i -> newer.equals(memtable.get(key(i)))))
+        assertThat(IntStream.range(0, keys).allMatch(i -> Objects.equals(newer, memtable.get(key(i)))))
                 .isTrue();
         assertThat(IntStream.range(keys, 2 * keys).allMatch(i -> memtable.get(key(i)) == null))
                 .isTrue();

@@ -12,6 +12,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /** Prints the points of {@link ClusterBench} as they come, and the result. Confined to one thread. */
@@ -112,10 +113,18 @@ final class ClusterReport {
         PointSample first = null;
         for (Map.Entry<String, List<PointSample>> system : samples.entrySet()) {
             List<PointSample> runs = new ArrayList<>(system.getValue());
-            runs.sort(Comparator.comparingDouble(PointSample::operationsPerSecond));
+            // By a timetable all runs have the same rate, which would pick any of them.
+            runs.sort(Comparator.comparingDouble(
+                    options.rate() == 0 ? PointSample::operationsPerSecond : ClusterReport::p99Nanos));
+            String spread = runs.stream()
+                    .map(run -> Long.toString(p99Nanos(run) / 1_000))
+                    .collect(Collectors.joining(" "));
             PointSample median = runs.remove(runs.size() / 2);
             runs.forEach(median::mergeFaults);
             point(system.getKey(), mix, threads, median, echo);
+            if (options.rate() != 0 && !runs.isEmpty()) {
+                out.println("# p99 of all runs: " + spread);
+            }
             if (first == null) {
                 first = median;
             } else {
@@ -128,9 +137,13 @@ final class ClusterReport {
                         system.getKey(),
                         first.operationsPerSecond() / median.operationsPerSecond(),
                         first.cpuMicrosPerOperation() / median.cpuMicrosPerOperation(),
-                        (double) first.all().quantileNanos(0.99) / median.all().quantileNanos(0.99)));
+                        (double) p99Nanos(first) / p99Nanos(median)));
             }
         }
+    }
+
+    private static long p99Nanos(PointSample sample) {
+        return sample.all().quantileNanos(0.99);
     }
 
     private void point(String system, Mix mix, int threads, PointSample sample, @Nullable PointSample echo) {

@@ -1,0 +1,34 @@
+package io.kvmesh.testkit.bench;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.io.ByteArrayOutputStream;
+import java.io.PrintStream;
+import java.nio.charset.StandardCharsets;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.IntStream;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+class ClusterReportTest {
+    private static PointSample run(int calls, long millisEach) {
+        PointSample sample = new PointSample();
+        IntStream.range(0, calls).forEach(i -> sample.reads.record(millisEach * 1_000_000));
+        sample.windowNanos = 1_000_000_000;
+        return sample;
+    }
+
+    @ParameterizedTest
+    @CsvSource({"--runs, 101", "--rate, 102"})
+    void theRunThatIsShownHasTheMedianRateOrByATimetableTheMedianP99(String option, String shownRate) {
+        ByteArrayOutputStream printed = new ByteArrayOutputStream();
+        ClusterReport report = new ClusterReport(
+                ClusterOptions.parse(List.of(option, "3")), new PrintStream(printed, true, StandardCharsets.UTF_8));
+
+        report.points(
+                ClusterOptions.Mix.A, 16, Map.of("kvmesh", List.of(run(100, 1), run(101, 90), run(102, 5))), null);
+
+        assertThat(printed.toString(StandardCharsets.UTF_8)).containsPattern("^a +16 +" + shownRate + " ");
+    }
+}
