@@ -355,7 +355,7 @@ final class Flusher {
 
         /**
          * Whether callers were active since the last question, and nothing presses. The flush keeps twice the pace of
-         * the writers, so its pauses never slow them down.
+         * the writers, so its pauses do not get them throttled.
          */
         boolean mayPause() {
             long before = activity;
