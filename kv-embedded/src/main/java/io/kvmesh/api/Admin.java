@@ -56,10 +56,13 @@ public interface Admin {
     boolean isSafe();
 
     /**
-     * Gives up this member's part of the ring: the others fetch what it holds, while reads and writes go on. Returns at
-     * once; when this member's standing in {@link #members()} is {@link MemberStanding#NONE}, nothing depends on it any
-     * more, and it can be closed. Until then closing it takes the wish back. A store that is opened again in the
-     * directory afterwards joins as any new member does.
+     * Gives up this member's part of the ring: the others fetch what it holds, and take over its hints, while reads and
+     * writes go on. Returns at once; when this member's standing in its own {@link #members()} is
+     * {@link MemberStanding#NONE}, nothing depends on it any more, and it can be closed. Until then closing it takes
+     * the wish back. A store that is opened again in the directory afterwards joins as any new member does.
+     *
+     * <p>Its maps can still be called when it has left. Then it stands in for no replica, and is
+     * {@link MemberStanding#LEAVING} again while it has a hint that no other member has taken.
      *
      * @throws StoreException if the store is alone, so that there is no ring to leave
      */

@@ -6,7 +6,7 @@ public enum MemberStanding {
     MEMBER,
     /** It gets what it is to hold, or what it missed while it was away; until then others answer for it. */
     JOINING,
-    /** Others fetch what it holds. */
+    /** Others fetch what it holds, or take over its hints. */
     LEAVING,
     /** It has no part of the ring: it has just come, or it has left. */
     NONE

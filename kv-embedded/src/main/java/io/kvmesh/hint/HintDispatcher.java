@@ -11,6 +11,7 @@ import io.kvmesh.model.Mutation;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
+import io.kvmesh.replica.HintMessages;
 import io.kvmesh.replica.PeerCall;
 import io.kvmesh.replica.Refusal;
 import io.kvmesh.replica.Replica;
@@ -36,7 +37,6 @@ import java.util.TreeSet;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
-import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -52,10 +52,11 @@ final class HintDispatcher implements HintReplay.Replays {
     /** How long a recipient may take for its answer. */
     private static final long ANSWER_NANOS = TimeUnit.SECONDS.toNanos(5);
 
+    private final HintedHandoff handoff;
     private final NodeId self;
     private final StorageEngine engine;
     private final Messenger messenger;
-    private final Supplier<ClusterView> view;
+
     private final Replica replica;
     private final Clock clock;
 
@@ -73,24 +74,20 @@ final class HintDispatcher implements HintReplay.Replays {
     private boolean closed;
 
     HintDispatcher(
-            NodeId self,
+            HintedHandoff handoff,
             StorageEngine engine,
-            Messenger messenger,
-            Supplier<ClusterView> view,
             Replica replica,
-            Clock clock,
             Scheduler scheduler,
             Settler settler,
             HintLimits limits,
             long windowMicros,
             HintBook book) {
-        this.self = self;
+        this.handoff = handoff;
+        this.self = handoff.self;
         this.engine = engine;
-        this.messenger = messenger;
-        this.view = view;
+        this.messenger = handoff.messenger;
         this.replica = replica;
-        this.clock = clock;
-
+        this.clock = handoff.clock;
         this.settler = settler;
         this.limits = limits;
         this.windowMicros = windowMicros;
@@ -135,7 +132,7 @@ final class HintDispatcher implements HintReplay.Replays {
 
     @Override
     public ClusterView view() {
-        return view.get();
+        return handoff.view();
     }
 
     @Override
@@ -155,16 +152,77 @@ final class HintDispatcher implements HintReplay.Replays {
 
     @Override
     public void send(HintReplay replay, Hint hint, List<NodeId> recipients, RingEpoch epoch) {
+        deliver(hint, recipients, epoch, sending(replay, hint));
+    }
+
+    @Override
+    public boolean hasLeft() {
+        return handoff.hasLeft();
+    }
+
+    @Override
+    public List<NodeId> heirsFor(ClusterView view, Hint hint) {
+        return handoff.heirsFor(view, hint.key().partition(), hint.target());
+    }
+
+    @Override
+    public void handOn(HintReplay replay, Hint hint, NodeId heir) {
+        Consumer<Outcome> listener = sending(replay, hint);
+        MapDescriptor map = engine.map(hint.map());
+        if (map == null) {
+            // Nobody can be told of its map from here, so it would only keep this member from going.
+            LOG.warn("A hint for {} is dropped: its map {} is not known here any more", hint.target(), hint.map());
+            listener.accept(Outcome.DELIVERED);
+            return;
+        }
+        Vote vote = hint.decided() ? Vote.DECIDED : Vote.LATE;
+        try {
+            new PeerCall(messenger, clock.monotonicNanos() + ANSWER_NANOS, new HeirsAnswer(listener))
+                    .teaching(map)
+                    .ask(
+                            List.of(heir),
+                            Verb.HINTED_HANDOFF,
+                            HintMessages.requestBytes(hint.key(), hint.cell()),
+                            to -> HintMessages.putRequest(to, map, hint.key(), hint.target(), hint.cell(), vote));
+        } catch (KvException e) {
+            LOG.debug("A hint for {} cannot be handed on now", hint.target(), e);
+            listener.accept(Outcome.UNANSWERED);
+        }
+    }
+
+    private record HeirsAnswer(Consumer<Outcome> listener) implements PeerCall.Asker {
+        @Override
+        public void onAnswer(NodeId heir, ReplyStatus status, ByteReader answer) {
+            listener.accept(status == ReplyStatus.WRITTEN ? Outcome.DELIVERED : Outcome.REFUSED);
+        }
+
+        @Override
+        public void onNone(NodeId heir, @Nullable Refusal refusal, String reason) {
+            LOG.debug("Member {} does not take over a hint: {}", heir, reason);
+            listener.accept(outcomeOf(refusal));
+        }
+    }
+
+    /** Counts the bytes of a hint that is sent now. Yields what is to be told of its outcome. */
+    private Consumer<Outcome> sending(HintReplay replay, Hint hint) {
         throttle.sent(hint.bytes());
-        deliver(hint, recipients, epoch, outcome -> {
+        return outcome -> {
             replay.onOutcome(hint, outcome);
             looks.runSoon();
-        });
+        };
+    }
+
+    private static Outcome outcomeOf(@Nullable Refusal refusal) {
+        boolean isOfThisHint = refusal == Refusal.SPEC_MISMATCH
+                || refusal == Refusal.OTHER
+                || refusal == Refusal.CORRUPT
+                || refusal == Refusal.CLOCK_AHEAD;
+        return isOfThisHint ? Outcome.REFUSED : Outcome.UNANSWERED;
     }
 
     /** Whether a member that is away takes what it is sent. What it refuses while it starts would be sent twice. */
     boolean isTaking(NodeId target) {
-        ClusterView.Member member = view.get().member(target);
+        ClusterView.Member member = handoff.view().member(target);
         return member != null && Objects.equals(taking.get(target), member.generation());
     }
 
@@ -284,11 +342,7 @@ final class HintDispatcher implements HintReplay.Replays {
 
         @Override
         public void onNone(NodeId from, @Nullable Refusal refusal, String reason) {
-            boolean isOfThisHint = refusal == Refusal.SPEC_MISMATCH
-                    || refusal == Refusal.OTHER
-                    || refusal == Refusal.CORRUPT
-                    || refusal == Refusal.CLOCK_AHEAD;
-            end(isOfThisHint ? Outcome.REFUSED : Outcome.UNANSWERED);
+            end(outcomeOf(refusal));
         }
 
         private void acknowledged(NodeId recipient) {
@@ -310,7 +364,7 @@ final class HintDispatcher implements HintReplay.Replays {
                 done = true;
             }
             call.end();
-            ClusterView current = view.get();
+            ClusterView current = handoff.view();
             ClusterView.Member target = current.member(hint.target());
             if (outcome == Outcome.DELIVERED
                     && target != null

@@ -36,6 +36,8 @@ final class HintQueue {
     private final HintCounters counters;
     private final ArrayDeque<Waiting> waiting = new ArrayDeque<>();
     private long waitingBytes;
+    /** How many are being written down. */
+    private volatile int inBatch;
 
     private @Nullable HintBook book;
     /** Why no hint is taken any more. */
@@ -63,6 +65,7 @@ final class HintQueue {
             if (obstacle == null) {
                 waiting.addLast(new Waiting(hint, listener));
                 waitingBytes += hint.bytes();
+
                 drainLater();
             }
         }
@@ -70,6 +73,11 @@ final class HintQueue {
             counters.refused.increment();
             listener.onNotKept(obstacle);
         }
+    }
+
+    /** How many hints were taken that are neither in the book nor refused yet. */
+    synchronized int unwritten() {
+        return waiting.size() + inBatch;
     }
 
     /** Why hints were not written down of late. */
@@ -110,10 +118,15 @@ final class HintQueue {
         synchronized (this) {
             to = book;
             batch = to == null ? List.of() : takeAll(limits.batchMax());
+            inBatch = batch.size();
             drainLater();
         }
-        if (to != null && !batch.isEmpty()) {
-            write(batch, to);
+        try {
+            if (to != null && !batch.isEmpty()) {
+                write(batch, to);
+            }
+        } finally {
+            inBatch = 0;
         }
         return Job.WHEN_ASKED;
     }

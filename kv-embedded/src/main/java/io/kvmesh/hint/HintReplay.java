@@ -25,6 +25,8 @@ import org.jspecify.annotations.Nullable;
  *   <li>When a recipient does not answer, the pass ends, and the next one begins after a pause that grows, or when the
  *       target has come back.
  *   <li>While the target is down there is a pass only if the ring changed: others may hold its keys now.
+ *   <li>A member that has left the ring hands its hints on to an heir, whether the target is alive or not. Each pass
+ *       that leaves some behind is followed by one that tries the next heir, and at last the recipients themselves.
  * </ol>
  */
 final class HintReplay {
@@ -48,6 +50,9 @@ final class HintReplay {
     private final List<Hint> delivered = new ArrayList<>();
     private boolean targetWasAlive;
     private int inFlight;
+    /** How many passes have left hints behind since this member has left the ring. */
+    private int turn;
+
     private long pauseNanos = PAUSE_NANOS_MIN;
     private long notBeforeNanos;
     private @Nullable Pass present;
@@ -80,7 +85,7 @@ final class HintReplay {
 
     /** What became of a hint. */
     enum Outcome {
-        /** All recipients acknowledged it. */
+        /** All recipients acknowledged it, or an heir did. */
         DELIVERED,
         /** A recipient will not take this one, and may well take others. */
         REFUSED,
@@ -105,6 +110,15 @@ final class HintReplay {
          * @param epoch the state of the ring by which the recipients were chosen
          */
         void send(HintReplay replay, Hint hint, List<NodeId> recipients, RingEpoch epoch);
+
+        /** Whether this member has left the ring. */
+        boolean hasLeft();
+
+        /** See {@link HintedHandoff#heirsFor}. */
+        List<NodeId> heirsFor(ClusterView view, Hint hint);
+
+        /** Asks another member to keep a hint, and calls {@link HintReplay#onOutcome} once. */
+        void handOn(HintReplay replay, Hint hint, NodeId heir);
     }
 
     HintReplay(NodeId target, HintBook book, Replays replays) {
@@ -139,15 +153,20 @@ final class HintReplay {
         while (!pass.cutShort && inFlight < replays.inFlightMax() && hasNext(pass)) {
             Hint hint = pass.page.getFirst();
             HintRoute route = HintRoute.of(view, hint);
-            long waitNanos = route.open() ? replays.waitNanos() : ++passedOver > PASSED_OVER_AT_ONCE ? YIELD_NANOS : 0;
+            NodeId heir = heirInTurn(view, hint, route);
+            boolean goes = heir != null || route.open();
+            long waitNanos = goes ? replays.waitNanos() : ++passedOver > PASSED_OVER_AT_ONCE ? YIELD_NANOS : 0;
             if (waitNanos > 0) {
                 return waitNanos;
             }
             pass.afterId = pass.page.removeFirst().id();
-            if (route.open()) {
+            if (heir != null) {
+                inFlight++;
+                replays.handOn(this, hint, heir);
+            } else if (route.open()) {
                 inFlight++;
                 replays.send(this, hint, route.recipients(), view.epoch());
-            } else if (route.isDetour(hint)) {
+            } else if (route.isDetour(hint) || replays.hasLeft()) {
                 // When the target is back, that is noticed; when others are, it is not.
                 pass.leaveBehind(hint, route);
             }
@@ -157,6 +176,16 @@ final class HintReplay {
             end(pass);
         }
         return Job.WHEN_ASKED;
+    }
+
+    /** Null if there is none, or if it is the turn of the recipients. */
+    private @Nullable NodeId heirInTurn(ClusterView view, Hint hint, HintRoute route) {
+        List<NodeId> heirs = replays.heirsFor(view, hint);
+        if (heirs.isEmpty()) {
+            return null;
+        }
+        int way = turn % (heirs.size() + (route.open() ? 1 : 0));
+        return way < heirs.size() ? heirs.get(way) : null;
     }
 
     /** The pass that is on, or a new one if it is time for that. */
@@ -171,7 +200,7 @@ final class HintReplay {
         boolean isDue = before == null
                 || before.view.ring() != view.ring()
                 || before.view.otherRing() != view.otherRing()
-                || ((alive || before.owedToOthers) && replays.nowNanos() - notBeforeNanos >= 0);
+                || ((alive || before.owedToOthers || replays.hasLeft()) && replays.nowNanos() - notBeforeNanos >= 0);
         if (present == null && isDue) {
             present = new Pass(view);
         }
@@ -202,6 +231,7 @@ final class HintReplay {
         present = null;
         last = pass;
         pass.page.clear();
+        turn += pass.leftBehind && replays.hasLeft() ? 1 : 0;
         notBeforeNanos =
                 replays.nowNanos() + (pass.cutShort ? pauseNanos : pass.leftBehind ? LEFT_BEHIND_PAUSE_NANOS : 0);
         if (pass.cutShort) {

@@ -24,6 +24,7 @@ import io.kvmesh.replica.Replies;
 import io.kvmesh.replica.Settler;
 import io.kvmesh.replica.Vote;
 import io.kvmesh.ring.Ring;
+import io.kvmesh.ring.RingState;
 import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
@@ -40,6 +41,7 @@ import java.util.TreeSet;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReferenceArray;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -49,6 +51,9 @@ import org.slf4j.LoggerFactory;
  * does with its store happens on the hint lane.
  *
  * <p>The store is opened in the background, and again after a while if it cannot be. Hints that come before wait.
+ *
+ * <p>A member that has left the ring may be thrown away. So it takes no hints of others, stands in for nobody, and
+ * hands what it keeps on to its <em>heirs</em>, which are members of the ring.
  */
 public final class HintedHandoff {
     /** If all of so many members behind the replicas are down, whoever wants a hint kept keeps it. */
@@ -78,6 +83,7 @@ public final class HintedHandoff {
     private volatile @Nullable HintBook book;
     private volatile @Nullable String problem;
     private volatile @Nullable HintDispatcher dispatcher;
+    private volatile boolean leaving;
 
     // Only on the hint lane:
 
@@ -190,6 +196,49 @@ public final class HintedHandoff {
                 .toList();
     }
 
+    /** From when this member has no seat in the ring any more, it hands its hints on. */
+    public void leave() {
+        leaving = true;
+    }
+
+    /** Whether this member was told to leave, and has no seat in the ring any more. */
+    boolean hasLeft() {
+        RingState ring = leaving ? view.get().ringState() : null;
+        return ring != null && ring.standing(self) == null;
+    }
+
+    /**
+     * The members that should keep a hint instead of this one, in the order in which to ask them; none unless it has
+     * left. The other replicas come last: with their disk they would lose the write and its hint at once.
+     */
+    List<NodeId> heirsFor(ClusterView current, int partition, NodeId target) {
+        if (!hasLeft()) {
+            return List.of();
+        }
+        return Stream.concat(holdersFor(current, partition).stream(), current.replicas(partition).stream())
+                .filter(heir -> current.isAlive(heir) && !heir.equals(target) && !heir.equals(self))
+                .toList();
+    }
+
+    /** What a member that has left is still to hand on, for people; empty if nothing, or if it has not left. */
+    public Optional<String> handingOn() {
+        if (!isOn() || !hasLeft() || problem != null) {
+            return Optional.empty();
+        }
+        // The queue is asked first: a hint leaves it when the book has it.
+        long count = queue.unwritten();
+        HintBook current = book;
+        if (current == null) {
+            return Optional.of("it has left the ring, and has not looked for hints yet");
+        }
+        count += current.kept().values().stream()
+                .mapToLong(HintStore.Kept::count)
+                .sum();
+        return count == 0
+                ? Optional.empty()
+                : Optional.of("it has left the ring, and still has " + count + " hints to hand on to a member of it");
+    }
+
     /** The members that may stand in for replicas of a partition at this level; none if no hints are kept. */
     public StandIns standIns(ClusterView current, int partition, ConsistencyLevel level) {
         if (!isOn()) {
@@ -212,7 +261,9 @@ public final class HintedHandoff {
         HintRequest asked = HintMessages.readRequest(payload);
         MapDescriptor known = engine.map(asked.map());
         long stampMicros = asked.cell().version().timestampMicros();
-        if (known == null) {
+        if (hasLeft()) {
+            Replies.refuse(request, Refusal.OTHER, "this member has left the ring");
+        } else if (known == null) {
             request.reply(Replies.status(request, ReplyStatus.UNKNOWN_MAP));
         } else if (!asked.isOf(known)) {
             Replies.refuse(
@@ -357,8 +408,8 @@ public final class HintedHandoff {
         problem = null;
         book = opened;
         queue.use(opened);
-        HintDispatcher started = new HintDispatcher(
-                self, engine, messenger, view, replica, clock, scheduler, settler, limits, windowMicros, opened);
+        HintDispatcher started =
+                new HintDispatcher(this, engine, replica, scheduler, settler, limits, windowMicros, opened);
         dispatcher = started;
         started.start();
         return Job.WHEN_ASKED;

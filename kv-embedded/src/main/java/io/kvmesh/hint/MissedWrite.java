@@ -227,7 +227,9 @@ public final class MissedWrite {
             if (!through.isDue(replica)) {
                 tellNone(replica, null, "it has been away for longer than hints are kept");
             } else if (standIns.isEmpty()) {
-                List<NodeId> behind = through.holdersFor(through.view(), key.partition());
+                List<NodeId> behind = through.hasLeft()
+                        ? through.heirsFor(through.view(), key.partition(), replica)
+                        : through.holdersFor(through.view(), key.partition());
                 // A hint is answered after a sync, and many of them would leave a busy member no room for the reads and
                 // writes that need it.
                 boolean isHere = behind.isEmpty() || through.messenger.isBusy(behind.get(0));
@@ -260,10 +262,10 @@ public final class MissedWrite {
 
         /**
          * Whether a member may be asked to stand in. Each is asked once, unless it may do so for several replicas. This
-         * one cannot judge a stamp that it gave itself.
+         * one cannot judge a stamp that it gave itself, and nobody may rely on it once it has left the ring.
          */
         private boolean claim(NodeId holder) {
-            if (holder.equals(through.self) && write.isStampDoubted()) {
+            if (holder.equals(through.self) && (write.isStampDoubted() || through.hasLeft())) {
                 return false;
             }
             synchronized (MissedWrite.this) {

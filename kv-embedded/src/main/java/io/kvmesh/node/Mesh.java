@@ -255,6 +255,11 @@ final class Mesh implements Membership.Listener {
         return messenger;
     }
 
+    void leaveRing() {
+        handoff.leave();
+        membership.leaveRing();
+    }
+
     void goOnAlone() {
         Signal over = new Signal();
         AtomicReference<@Nullable StoreException> refusal = new AtomicReference<>();
@@ -518,7 +523,8 @@ final class Mesh implements Membership.Listener {
                         worst,
                         rebuild.progress(),
                         bootstrap.progress(),
-                        givingUp.progress().map(merging::concat))
+                        givingUp.progress().map(merging::concat),
+                        handoff.handingOn())
                 .flatMap(Optional::stream)
                 .toList();
     }

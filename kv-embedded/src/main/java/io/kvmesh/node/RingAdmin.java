@@ -73,7 +73,7 @@ final class RingAdmin {
                 && node.equals(current.self())
                 && ring != null
                 && ring.phase() != RingState.Phase.FORMING
-                && !mesh.isNothingLeft();
+                && (!mesh.isNothingLeft() || mesh.handoff().handingOn().isPresent());
     }
 
     private MemberStanding standing(ClusterView current, NodeId node) {
@@ -124,7 +124,7 @@ final class RingAdmin {
     }
 
     void leave() {
-        requireMesh().membership().leaveRing();
+        requireMesh().leaveRing();
     }
 
     void removeMember(String nodeId) {

@@ -219,6 +219,42 @@ class HintReplayTest {
         assertThat(network.recipients).containsExactly(List.of(SELF, OTHER, FOURTH));
     }
 
+    @Test
+    void aMemberThatHasLeftTriesEachHeirAndThenTheTarget() {
+        network.left = true;
+        network.heirs = List.of(FOURTH, OTHER);
+        book().add(hints(TARGET, 1));
+        HintReplay replay = replay();
+
+        for (Outcome outcome : List.of(Outcome.UNANSWERED, Outcome.REFUSED, Outcome.UNANSWERED, Outcome.DELIVERED)) {
+            assertThat(keptCount()).isEqualTo(1);
+            network.nowNanos += HintReplay.PAUSE_NANOS_MAX;
+            replay.proceed();
+            answer(replay, network.sent.get(0), outcome);
+        }
+
+        assertThat(network.recipients)
+                .containsExactly(List.of(FOURTH), List.of(OTHER), List.of(TARGET), List.of(FOURTH));
+        assertThat(book().kept()).isEmpty();
+    }
+
+    @Test
+    void anHeirThatComesBackIsNoticedWhileTheTargetIsDown() {
+        network.left = true;
+        network.alive = Set.of(SELF);
+        book().add(hints(TARGET, 1));
+        HintReplay replay = replay();
+        replay.proceed();
+
+        network.heirs = List.of(OTHER);
+        replay.proceed();
+        assertThat(network.sent).isEmpty();
+        network.nowNanos += HintReplay.LEFT_BEHIND_PAUSE_NANOS;
+        replay.proceed();
+
+        assertThat(network.recipients).containsExactly(List.of(OTHER));
+    }
+
     private static void answer(HintReplay replay, Hint hint, Outcome outcome) {
         replay.onOutcome(hint, outcome);
         replay.proceed();
@@ -260,6 +296,8 @@ class HintReplayTest {
         private @Nullable Ring otherRing;
         private long nowNanos;
         private long waitNanos;
+        private boolean left;
+        private List<NodeId> heirs = List.of();
 
         @Override
         public ClusterView view() {
@@ -290,6 +328,22 @@ class HintReplayTest {
         public void send(HintReplay replay, Hint hint, List<NodeId> to, RingEpoch epoch) {
             sent.add(hint);
             recipients.add(to);
+        }
+
+        @Override
+        public boolean hasLeft() {
+            return left;
+        }
+
+        @Override
+        public List<NodeId> heirsFor(ClusterView view, Hint hint) {
+            return heirs;
+        }
+
+        @Override
+        public void handOn(HintReplay replay, Hint hint, NodeId heir) {
+            sent.add(hint);
+            recipients.add(List.of(heir));
         }
     }
 }

@@ -26,7 +26,8 @@ import java.util.stream.Collectors;
  *
  * <p>That can be said only of runs in which nothing but the network failed, since who crashes may take hints with it
  * that are not written down yet; of runs without hints that expired or found no place; and of keys of which all callers
- * know what became of their writes.
+ * know what became of their writes. A member that has left is ended while it is called, so nothing is said of the keys
+ * that it wrote last.
  */
 final class MissedWrites {
     private static final String CHECKER = "HintsBringMissedWrites";
@@ -36,15 +37,20 @@ final class MissedWrites {
     /** A hint lives by this much shorter than a tombstone. */
     private static final Duration CLOCKS_APART_MAX = Duration.ofSeconds(1);
 
+    /** A write waits for its replicas, then for a holder, each for its timeout. Then the hint is written down. */
+    private static final int TIMEOUTS_UNTIL_KEPT = 3;
+
     private static final int WRITES_SHOWN = 5;
 
     private final SimCluster cluster;
     private final FaultPlan plan;
     private final boolean hintsAreOn;
+    private final long untilKeptNanos;
 
     MissedWrites(SimCluster cluster, FaultPlan plan, RunSettings settings) {
         this.cluster = cluster;
         this.plan = plan;
+        untilKeptNanos = TIMEOUTS_UNTIL_KEPT * settings.operationTimeout().toNanos();
         hintsAreOn = settings.upkeep().hints()
                 && !settings.upkeep().repairs()
                 && settings.gcGrace().compareTo(CLOCKS_APART_MAX) > 0;
@@ -59,7 +65,7 @@ final class MissedWrites {
     }
 
     /** Lets time pass until all hints are delivered, and compares what each replica has itself. */
-    List<Violation> find(History history, Map<String, List<Integer>> replicasOf) {
+    List<Violation> find(History history, Map<String, List<Integer>> replicasOf, List<Nemesis.Departure> departures) {
         if (!isPossible()) {
             return List.of();
         }
@@ -70,7 +76,7 @@ final class MissedWrites {
             return List.of();
         }
         List<Violation> violations = new ArrayList<>();
-        Set<String> uncertain = uncertainKeys(history);
+        Set<String> uncertain = uncertainKeys(history, departures);
         replicasOf.forEach((key, replicas) -> {
             Map<Integer, String> seen = uncertain.contains(key) ? Map.of() : read(key, replicas);
             if (new TreeSet<>(seen.values()).size() > 1) {
@@ -106,13 +112,20 @@ final class MissedWrites {
         return texts;
     }
 
-    private static Set<String> uncertainKeys(History history) {
+    private Set<String> uncertainKeys(History history, List<Nemesis.Departure> departures) {
         return history.operations().stream()
                 .filter(operation -> !operation.isRead()
                         && (operation.result() == OperationResult.UNKNOWN
-                                || operation.result() == OperationResult.OPEN))
+                                || operation.result() == OperationResult.OPEN
+                                || departures.stream().anyMatch(departure -> isCutOff(operation, departure))))
                 .map(Operation::key)
                 .collect(Collectors.toCollection(TreeSet::new));
+    }
+
+    /** Whether the member of a write was ended before it had to have made the hints. */
+    private boolean isCutOff(Operation write, Nemesis.Departure departure) {
+        long beforeNanos = departure.atNanos() - write.callNanos();
+        return write.member() == departure.member() && beforeNanos >= 0 && beforeNanos < untilKeptNanos;
     }
 
     private static List<String> lastWrites(History history, String key) {

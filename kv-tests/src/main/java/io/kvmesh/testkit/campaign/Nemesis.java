@@ -11,6 +11,7 @@ import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.SimMember;
 import io.kvmesh.testkit.history.DiskLosses;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.PriorityQueue;
@@ -49,9 +50,14 @@ final class Nemesis {
     /** Members with an empty disk that did not start yet. */
     private final Set<Integer> newcomers;
 
+    private final List<Departure> departures = new ArrayList<>();
+
     private int lastChore;
     private int applied;
     private int stopping = -1;
+
+    /** The process of a member that had left was ended, while callers went on. */
+    record Departure(int member, long atNanos) {}
 
     /** Something to do at a time. */
     private record Chore(long atNanos, int sequence, Runnable action) implements Comparable<Chore> {
@@ -85,6 +91,10 @@ final class Nemesis {
      */
     static KvConfig.Builder welcome(KvConfig.Builder builder, int members) {
         return builder.expectMembers(members / 2 + 1).joinTimeout(NEWCOMER_PATIENCE);
+    }
+
+    List<Departure> departures() {
+        return departures;
     }
 
     DiskLosses losses() {
@@ -319,6 +329,7 @@ final class Nemesis {
             gone.add(member.store().admin().nodeId());
             identities.remove(member.index());
             cluster.loop().note("m" + member.index() + " has left and comes back as a new member");
+            departures.add(new Departure(member.index(), cluster.loop().nowNanos()));
             kill(member);
             wipe(member);
         }

@@ -232,7 +232,7 @@ final class SeedRun {
             awaitRepair(faults, load, keys);
         }
         if (!hasErrands() && crew == null) {
-            brokenPromises.addAll(hints.find(load.history(), EndStates.replicasOf(cluster, keys)));
+            brokenPromises.addAll(hints.find(load.history(), EndStates.replicasOf(cluster, keys), faults.departures()));
         }
         if (settings.upkeep().repairs()) {
             brokenPromises.addAll(repairs.finish(load, keys));
