@@ -288,6 +288,12 @@ final class ReplicaPlan {
         return true;
     }
 
+    /** Whether the replicas for which this holds satisfy the level. */
+    boolean isSatisfiedByThose(Predicate<NodeId> condition) {
+        return groups.stream()
+                .allMatch(group -> group.replicas().stream().filter(condition).count() >= group.required());
+    }
+
     /** Whether the other replicas that are alive can satisfy the level without this one. */
     boolean isPossibleWithout(NodeId replica) {
         for (ReplicaGroup group : alive) {

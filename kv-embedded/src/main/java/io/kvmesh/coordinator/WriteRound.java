@@ -723,12 +723,13 @@ final class WriteRound implements FailureLog.Asker, Replica.VoteCallback, Missed
         return !sentAgain && (isNowhere || plan.isBlockedBy(replica -> stands.get(replica) == Stand.NEVER_HAD));
     }
 
-    /** Whether what was written before this write began is not newer than what speaks against it. */
+    /**
+     * Whether nothing is newer than the cell and what speaks against it, of all that a read at this level had to see
+     * when the write began. That takes the answers of as many replicas as the level does: fewer can outvote the cell,
+     * and miss a write that is below a majority.
+     */
     synchronized boolean hasMetAllBefore() {
-        return plan.isBlockedBy(replica -> {
-            Stand stand = stands.get(replica);
-            return stand == Stand.OLDER || stand == Stand.NEVER_HAD;
-        });
+        return plan.isSatisfiedByThose(replica -> stands.getOrDefault(replica, Stand.LEFT_OUT) != Stand.LEFT_OUT);
     }
 
     private void note(NodeId replica, Stand stand) {

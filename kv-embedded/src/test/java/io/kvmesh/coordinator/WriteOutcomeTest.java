@@ -11,6 +11,7 @@ import io.kvmesh.api.ReadTimeoutException;
 import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.api.UnavailableException;
 import io.kvmesh.api.WriteTimeoutException;
+import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.coordinator.Coordinator.Quorum;
 import io.kvmesh.membership.ClusterView;
@@ -63,6 +64,7 @@ class WriteOutcomeTest {
     private static final NodeId ONE = new NodeId(1);
     private static final NodeId TWO = new NodeId(2);
     private static final NodeId THREE = new NodeId(3);
+    private static final NodeId FOUR = new NodeId(4);
     private static final MapDescriptor MAP = MapDescriptor.of("cities", "string/1", "string/1");
     private static final Key KEY = Key.of(0, new byte[] {1});
     private static final long TIMEOUT_NANOS = TimeUnit.HOURS.toNanos(4);
@@ -112,6 +114,43 @@ class WriteOutcomeTest {
 
         assertThat(first.isDone()).as("it is stamped again").isFalse();
         assertThat(second.isDone()).as("it is hidden by what it should hide").isFalse();
+    }
+
+    /** Two of four replicas may have a write at TWO, which was over before this one began. */
+    @Test
+    void aWriteIsNotOvertakenUnlessAWholeQuorumHasToldWhatItHad() {
+        List<NodeId> replicas = List.of(ONE, TWO, THREE, FOUR);
+        WriteOperation operation =
+                write(coordinator(view(Replication.of(4), replicas, List.of())), ConsistencyLevel.QUORUM);
+        ReplyHandler first = round(0);
+        List.of(ONE, TWO).forEach(replica -> first.onReply(replica, neverHad(100_000)));
+
+        ReplyHandler second = round(1);
+        List.of(ONE, TWO).forEach(replica -> written(second, replica));
+        List.of(THREE, FOUR).forEach(replica -> second.onReply(replica, neverHad(500_000)));
+
+        assertThat(operation.isDone()).as("it is hidden by what it should hide").isFalse();
+    }
+
+    @Test
+    void aWriteIsOvertakenOnceAWholeQuorumHasToldWhatItHad() {
+        WriteOperation operation = write(coordinator(inTheWest()), ConsistencyLevel.QUORUM);
+        ReplyHandler first = round(0);
+        List.of(ONE, TWO).forEach(replica -> first.onReply(replica, neverHad(100_000)));
+
+        ReplyHandler second = round(1);
+        List.of(ONE, THREE).forEach(replica -> second.onReply(replica, neverHad(500_000)));
+
+        assertThat(operation.isDone()).isTrue();
+        assertThat(operation.failureNow()).isNull();
+    }
+
+    /** The answer of a replica that has a plain write from so far ahead, and never had this one. */
+    private ByteReader neverHad(long aheadMicros) {
+        long plainMicros = (clock.wallMicros() + aheadMicros) & ~1L;
+        return RecordingMessenger.reply(
+                ReplyStatus.WRITTEN_BUT_OLDER,
+                new ByteWriter(17).putLong(plainMicros).putLong(1).putByte(1).toBytes());
     }
 
     @Test
