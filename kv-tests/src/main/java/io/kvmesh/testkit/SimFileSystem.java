@@ -249,7 +249,9 @@ final class SimFileSystem implements FileSystem {
 
         @Override
         public boolean isHeld() {
-            return exclusive && !closed && disk.isMounted(mount) && disk.isLastHolder(path, this);
+            // A dead process must not take its death for the loss of its lock, and go on.
+            disk.checkMounted(mount, path);
+            return exclusive && !closed && disk.isLastHolder(path, this);
         }
 
         @Override

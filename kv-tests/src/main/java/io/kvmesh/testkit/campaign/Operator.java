@@ -10,8 +10,11 @@ import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.SimMember;
 import io.kvmesh.testkit.history.DiskLosses;
 import java.time.Duration;
+import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -29,6 +32,11 @@ final class Operator {
 
     private final SimCluster cluster;
     private final DiskLosses losses;
+    /**
+     * Members that have their standing and no vote, with the number of the state of the ring under which they said so.
+     */
+    private final Map<String, Long> withoutVote = new TreeMap<>();
+
     /** Who was asked last to take out a member, and which one; null if nobody was. */
     private @Nullable Wish wish;
 
@@ -77,17 +85,25 @@ final class Operator {
         }
         Stream<Admin> informed = voters().filter(this::knowsOfLastWish);
         informed.filter(admin -> isToBeTakenOut(admin, identity)).findFirst().ifPresent(admin -> {
-            try {
-                admin.removeMember(identity);
+            if (isTakenOutBy(admin, identity)) {
                 wish = new Wish(admin, identity, admin.ring().number());
-            } catch (StoreException e) {
-                // A member that is about to count as away has its standing and no vote. It must name others that have.
-                String refusal = String.valueOf(e.getMessage());
-                if (!refusal.startsWith("this member has no vote") || refusal.contains(admin.nodeId())) {
-                    throw e;
-                }
             }
         });
+    }
+
+    private boolean isTakenOutBy(Admin admin, String identity) {
+        try {
+            admin.removeMember(identity);
+            return true;
+        } catch (StoreException e) {
+            // A member that is about to count as away has its standing and no vote. It must name others that have.
+            String refusal = String.valueOf(e.getMessage());
+            if (!refusal.startsWith("this member has no vote") || refusal.contains(admin.nodeId())) {
+                throw e;
+            }
+            withoutVote.put(admin.nodeId(), admin.ring().number());
+            return false;
+        }
     }
 
     /** Who was taken out and has not heard of it would make a ring of its own. */
@@ -113,18 +129,18 @@ final class Operator {
         for (MemberInfo info : admin.members()) {
             if (identities.contains(info.id()) && info.standing() != MemberStanding.NONE) {
                 cluster.runUntil("m" + info.id() + " is not alive", () -> isDown(admin, info.id()), DEATH_LIMIT);
-                remove(admin, info.id());
+                if (isInRing(admin, info.id()) && !isTakenOutBy(admin, info.id())) {
+                    takeOutAll(identities);
+                    return;
+                }
             }
         }
     }
 
     /** The ring may have lost it meanwhile by the change of another one. */
-    private static void remove(Admin admin, String id) {
-        boolean inRing = admin.members().stream()
+    private static boolean isInRing(Admin admin, String id) {
+        return admin.members().stream()
                 .anyMatch(info -> info.id().equals(id) && info.standing() != MemberStanding.NONE);
-        if (inRing) {
-            admin.removeMember(id);
-        }
     }
 
     /** Members of the ring that do not run, whether anybody has noticed that or not. */
@@ -200,6 +216,8 @@ final class Operator {
         return cluster.running().stream()
                 .filter(member -> member.isOpen() && !member.isPaused())
                 .map(member -> member.store().admin())
-                .filter(Operator::hasVote);
+                .filter(Operator::hasVote)
+                .filter(admin -> !Objects.equals(
+                        withoutVote.get(admin.nodeId()), admin.ring().number()));
     }
 }

@@ -224,6 +224,11 @@ final class SeedRun {
         faults.makePeace();
         faults.awaitOneRing();
         cluster.settle();
+        if (!cluster.areAllAliveWithin(Duration.ZERO)) {
+            // A leave that was proposed before its member was started again is decided all the same.
+            faults.awaitOneRing();
+            cluster.settle();
+        }
         // Who was away for longer than gc grace is compared first, which takes its time on slow disks.
         cluster.loop().runUntil(this::allAnswerReads, REPAIR_LIMIT);
         load.giveUpOnTheDead();
