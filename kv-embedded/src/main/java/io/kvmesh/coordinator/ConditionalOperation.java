@@ -495,7 +495,7 @@ final class ConditionalOperation<R> extends Operation<R> implements WriteRound.O
                 change.vote(),
                 0,
                 round.plan(),
-                settled == null && change.isBlind());
+                settled == null && change.isBlind() ? round.plan().allReplicas() : List.of());
         synchronized (this) {
             votes = proposal;
             proposed = settled == null ? change : settled.change();

@@ -12,6 +12,7 @@ import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.NodeId;
 import io.kvmesh.model.Version;
 import io.kvmesh.replica.Vote;
 import java.util.List;
@@ -150,7 +151,7 @@ public final class WriteOperation extends Operation<Void> implements WriteRound.
         }
         givenBeforeMicros = context.stamps().latestGivenMicros();
         asksOthers = plan.targets().size() > 1;
-        startRound(plan, above, false);
+        startRound(plan, above, List.of());
     }
 
     @Override
@@ -191,7 +192,7 @@ public final class WriteOperation extends Operation<Void> implements WriteRound.
                         halfTaken = withHalfTaken(failed);
                     }
                 }
-                startRound(plan, failed.against(), failed.hasMetAllBefore());
+                startRound(plan, failed.against(), failed.met());
             } else {
                 change(failed);
             }
@@ -263,7 +264,7 @@ public final class WriteOperation extends Operation<Void> implements WriteRound.
         ReplicaPlan plan = plan();
         boolean more = claimStamp();
         if (more && plan.isPossible()) {
-            startRound(plan, failed.against(), false);
+            startRound(plan, failed.against(), List.of());
         } else {
             fail(timeout(more ? "too few replicas are left" : "others write the key all the time"));
         }
@@ -288,7 +289,7 @@ public final class WriteOperation extends Operation<Void> implements WriteRound.
             if (applied && plan.decides()) {
                 change(failed);
             } else {
-                startRound(plan, failed.against(), false);
+                startRound(plan, failed.against(), List.of());
             }
         } catch (KvException e) {
             fail(timeout("it cannot be written again while the ring is changing: " + e.getMessage()));
@@ -358,15 +359,15 @@ public final class WriteOperation extends Operation<Void> implements WriteRound.
                 && newerMicros <= context.stamps().latestGivenMicros();
     }
 
-    /** @param overtakable see {@link WriteRound}; only with a stamp above all that was written when this write began */
-    private void startRound(ReplicaPlan plan, Version above, boolean overtakable) {
+    /** @param overtakableOn see {@link WriteRound#met} */
+    private void startRound(ReplicaPlan plan, Version above, List<NodeId> overtakableOn) {
         Ballot ballot =
                 context.isAlone() ? ballotAlone() : Ballot.next(context, map.id(), key, true, above, givenBeforeMicros);
         Cell cell = value == null
                 ? Cell.tombstone(ballot.version())
                 : Cell.living(value, ballot.version(), context.stamps().nowMicros(), timeToLiveMicros);
         WriteRound next = new WriteRound(
-                context, this, map, key, cell, ballot.plain(), ballot.clockOffsetMicros(), plan, overtakable);
+                context, this, map, key, cell, ballot.plain(), ballot.clockOffsetMicros(), plan, overtakableOn);
         synchronized (this) {
             round = next;
         }

@@ -31,6 +31,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -97,7 +98,7 @@ final class WriteRound implements FailureLog.Asker, Replica.VoteCallback, Missed
     /** Replicas that have promised something higher. They get the cell when it is decided. */
     private final List<NodeId> forbiddenBy = new ArrayList<>(0);
 
-    private final boolean overtakable;
+    private final List<NodeId> overtakableOn;
     private boolean overtaken;
     private boolean sentAgain;
     private boolean decided;
@@ -156,7 +157,7 @@ final class WriteRound implements FailureLog.Asker, Replica.VoteCallback, Missed
     /**
      * @param clockOffsetMicros of the clock that gave the stamp; with {@link Vote.Kind#PLAIN} only
      * @param plan one that is possible
-     * @param overtakable whether replicas that have a newer plain write count as if they had this one
+     * @param overtakableOn the replicas that count as if they had this write if they have a newer plain one
      */
     WriteRound(
             CoordinatorContext context,
@@ -167,14 +168,14 @@ final class WriteRound implements FailureLog.Asker, Replica.VoteCallback, Missed
             Vote vote,
             long clockOffsetMicros,
             ReplicaPlan plan,
-            boolean overtakable) {
+            List<NodeId> overtakableOn) {
         this.context = context;
         this.owner = owner;
         this.map = map;
         this.key = key;
         this.cell = cell;
         this.plan = plan;
-        this.overtakable = overtakable;
+        this.overtakableOn = overtakableOn;
         this.vote = vote;
         this.clockOffsetMicros = clockOffsetMicros;
         this.patienceNanos = context.operationTimeoutNanos() / 2;
@@ -322,7 +323,7 @@ final class WriteRound implements FailureLog.Asker, Replica.VoteCallback, Missed
 
     /** @param neverHad see {@link Replica#neverHad} */
     private void onOlder(NodeId from, Version newer, boolean neverHad) {
-        if (overtakable && newer.isPlain()) {
+        if (newer.isPlain() && overtakableOn.contains(from)) {
             synchronized (this) {
                 overtaken = true;
                 note(from, Stand.LEFT_OUT);
@@ -724,12 +725,17 @@ final class WriteRound implements FailureLog.Asker, Replica.VoteCallback, Missed
     }
 
     /**
-     * Whether nothing is newer than the cell and what speaks against it, of all that a read at this level had to see
-     * when the write began. That takes the answers of as many replicas as the level does: fewer can outvote the cell,
-     * and miss a write that is below a majority.
+     * The replicas on which a next round, above what spoke against this one, may be overtaken. They have told what they
+     * had when the write began, in this round or before. Another one may have an earlier write below a majority. If
+     * they are enough for the level, no such write has to be seen, and it holds for all.
      */
-    synchronized boolean hasMetAllBefore() {
-        return plan.isSatisfiedByThose(replica -> stands.getOrDefault(replica, Stand.LEFT_OUT) != Stand.LEFT_OUT);
+    synchronized List<NodeId> met() {
+        Predicate<NodeId> hasTold = replica ->
+                overtakableOn.contains(replica) || stands.getOrDefault(replica, Stand.LEFT_OUT) != Stand.LEFT_OUT;
+        List<NodeId> all = plan.allReplicas();
+        return plan.isSatisfiedByThose(hasTold)
+                ? all
+                : all.stream().filter(hasTold).toList();
     }
 
     private void note(NodeId replica, Stand stand) {

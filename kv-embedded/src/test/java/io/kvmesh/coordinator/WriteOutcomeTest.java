@@ -145,6 +145,20 @@ class WriteOutcomeTest {
         assertThat(operation.failureNow()).isNull();
     }
 
+    @Test
+    void aWriteIsOvertakenOnAReplicaThatHasToldWhatItHad() {
+        WriteOperation operation =
+                write(coordinator(view(Replication.of(2), List.of(ONE, TWO), List.of())), ConsistencyLevel.QUORUM);
+        round(0).onReply(ONE, neverHad(100_000));
+
+        ReplyHandler second = round(1);
+        second.onReply(ONE, neverHad(500_000));
+        written(second, TWO);
+
+        assertThat(operation.isDone()).isTrue();
+        assertThat(operation.failureNow()).isNull();
+    }
+
     /** The answer of a replica that has a plain write from so far ahead, and never had this one. */
     private ByteReader neverHad(long aheadMicros) {
         long plainMicros = (clock.wallMicros() + aheadMicros) & ~1L;
