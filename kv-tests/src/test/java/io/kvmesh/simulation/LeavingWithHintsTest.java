@@ -144,8 +144,8 @@ class LeavingWithHintsTest {
         Map<Boolean, List<SimMember>> byRole = cluster.members().stream()
                 .collect(Collectors.partitioningBy(
                         member -> ids.contains(member.store().admin().nodeId())));
-        replicas = byRole.get(true);
-        others = byRole.get(false);
+        replicas = byRole.getOrDefault(true, List.of());
+        others = byRole.getOrDefault(false, List.of());
     }
 
     private void cut(SimMember member, List<SimMember> from) {
