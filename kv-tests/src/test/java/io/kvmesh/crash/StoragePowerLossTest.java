@@ -149,12 +149,16 @@ class StoragePowerLossTest {
         /** Lives a life, and yields whether it ended in the middle of a call. */
         private boolean endsInSomeCall(CrashKind end) {
             long calls = 1L + (random.chance(0.3) ? random.nextInt(40) : random.nextInt(600));
-            disk.faults().crashAt(disk.faults().calls() + calls, end);
+            long fatalCall = disk.faults().calls() + calls;
+            disk.faults().crashAt(fatalCall, end);
             try {
                 live();
                 return false;
             } catch (MemberCrashedError e) {
-                assertThat(e).as("a life ended").hasMessageContaining("crashed in");
+                // Not by the message: what tidies up after the crash finds the process dead, and throws in its turn.
+                assertThat(disk.faults().calls())
+                        .as("the call in which a life ended with %s", e)
+                        .isEqualTo(fatalCall);
                 return true;
             }
         }
