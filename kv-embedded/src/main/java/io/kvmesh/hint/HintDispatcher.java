@@ -56,7 +56,6 @@ final class HintDispatcher implements HintReplay.Replays {
     private final NodeId self;
     private final StorageEngine engine;
     private final Messenger messenger;
-
     private final Replica replica;
     private final Clock clock;
 

@@ -65,7 +65,6 @@ final class HintQueue {
             if (obstacle == null) {
                 waiting.addLast(new Waiting(hint, listener));
                 waitingBytes += hint.bytes();
-
                 drainLater();
             }
         }

@@ -24,7 +24,7 @@ import org.jspecify.annotations.Nullable;
  *       a later one.
  *   <li>When a recipient does not answer, the pass ends, and the next one begins after a pause that grows, or when the
  *       target has come back.
- *   <li>While the target is down there is a pass only if the ring changed: others may hold its keys now.
+ *   <li>While the target is down there is a pass if the ring changed: others may hold its keys now.
  *   <li>A member that has left the ring hands its hints on to an heir, whether the target is alive or not. Each pass
  *       that leaves some behind is followed by one that tries the next heir, and at last the recipients themselves.
  * </ol>
@@ -167,7 +167,7 @@ final class HintReplay {
                 inFlight++;
                 replays.send(this, hint, route.recipients(), view.epoch());
             } else if (route.isDetour(hint) || replays.hasLeft()) {
-                // When the target is back, that is noticed; when others are, it is not.
+                // When the target is back, that is noticed; when other replicas or heirs are, it is not.
                 pass.leaveBehind(hint, route);
             }
         }
