@@ -26,15 +26,18 @@ class BenchSmokeTest {
     @Test
     void aShortRunOfTheClusterBenchmarkVerifiesEveryRead() throws IOException {
         Path csv = directory.resolve("points.csv");
-        String output =
-                run("--mix", "read,half,write,getall,scan,put,merge,absent,count,clear", "--csv", csv.toString());
+        String output = run(
+                "--mix",
+                "read,half,write,getall,scan,put,merge,absent,count,reset,incr,clear",
+                "--csv",
+                csv.toString());
 
         Map<String, String> result = Words.parse(output.substring(output.lastIndexOf("RESULT")));
-        assertThat(Words.number(result, "points")).isEqualTo(9);
+        assertThat(Words.number(result, "points")).isEqualTo(11);
         assertThat(Words.number(result, "wrong")).isZero();
         // On a machine that is busy with other work a call may time out, which is an error and not a wrong value.
         assertThat(Words.number(result, "errors") * 100).isLessThan(Words.number(result, "operations"));
-        assertThat(Files.readAllLines(csv)).hasSize(10).allMatch(line -> line.split(",", -1).length == 23);
+        assertThat(Files.readAllLines(csv)).hasSize(12).allMatch(line -> line.split(",", -1).length == 24);
         assertThat(output)
                 .containsPattern("a scan held [0-9.]+ MB")
                 .containsPattern("cleared 3000 records in [0-9.]+ s")

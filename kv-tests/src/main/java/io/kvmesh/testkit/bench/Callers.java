@@ -60,10 +60,13 @@ final class Callers {
         ResourceUse before = ResourceUse.now();
         long allocatedBefore = ResourceUse.allocatedBytes();
         long windowStartNanos = System.nanoTime();
-        parkUntil(endNanos);
+        PointSample total = new PointSample();
+        try (LongestPause longest = new LongestPause()) {
+            parkUntil(endNanos);
+            total.gcPauseMillisMax = longest.millis();
+        }
         ResourceUse used = ResourceUse.now().since(before);
         long windowNanos = System.nanoTime() - windowStartNanos;
-        PointSample total = new PointSample();
         total.allocatedBytes = Math.max(0, ResourceUse.allocatedBytes() - allocatedBefore);
         counted.release(count);
         for (CallerThread thread : threads) {

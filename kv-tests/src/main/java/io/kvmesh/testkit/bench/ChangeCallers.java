@@ -3,7 +3,9 @@ package io.kvmesh.testkit.bench;
 import io.kvmesh.KvStore;
 import io.kvmesh.api.KvMap;
 import io.kvmesh.testkit.bench.ClusterOptions.Mix;
+import java.util.List;
 import java.util.Objects;
+import java.util.concurrent.ThreadLocalRandom;
 
 /**
  * The load of one member with methods that depend on the value before. Used by one thread, which starts the callers.
@@ -11,10 +13,13 @@ import java.util.Objects;
 final class ChangeCallers {
     private final KvMap<String, Long> map;
     private final int member;
+    private final List<String> counters;
 
-    ChangeCallers(KvStore store, int member) {
+    /** @param counters the keys that the callers of all members share in the mixes {@code incr} and {@code reset} */
+    ChangeCallers(KvStore store, int member, List<String> counters) {
         this.map = store.map("changes", String.class, Long.class);
         this.member = member;
+        this.counters = counters;
     }
 
     /** Calls for a while. A result that cannot be right is counted as wrong. */
@@ -23,6 +28,8 @@ final class ChangeCallers {
                 threads,
                 caller -> switch (mix) {
                     case COUNT -> new Counter(point);
+                    case INCR -> new Incrementer();
+                    case RESET -> this::reset;
                     case ABSENT -> new Creator(point, caller);
                     default -> new Changer(mix, point, caller);
                 },
@@ -48,6 +55,43 @@ final class ChangeCallers {
                     sample.wrong(key + " counts " + count + " after " + last);
                 }
                 last = count;
+            } catch (RuntimeException e) {
+                sample.error(e);
+            }
+        }
+    }
+
+    private void reset(PointSample sample) {
+        String key = counters.get(ThreadLocalRandom.current().nextInt(counters.size()));
+        long start = sample.begin();
+        try {
+            map.set(key, 0L);
+            sample.writes.record(System.nanoTime() - start);
+        } catch (RuntimeException e) {
+            sample.error(e);
+        }
+    }
+
+    /** Increments counters that all callers share, each as likely as any other. Confined to one thread. */
+    private final class Incrementer implements Callers.Caller {
+        /** Only the first counters are checked, so that the callers' memory does not lengthen the collections. */
+        private static final int CHECKED_MAX = 4_096;
+
+        private final long[] last = new long[CHECKED_MAX];
+
+        @Override
+        public void call(PointSample sample) {
+            int counter = ThreadLocalRandom.current().nextInt(counters.size());
+            long start = sample.begin();
+            try {
+                long count = map.merge(counters.get(counter), 1L, Long::sum);
+                sample.writes.record(System.nanoTime() - start);
+                if (counter < CHECKED_MAX) {
+                    if (count <= last[counter]) {
+                        sample.wrong(counters.get(counter) + " counts " + count + " after " + last[counter]);
+                    }
+                    last[counter] = count;
+                }
             } catch (RuntimeException e) {
                 sample.error(e);
             }

@@ -166,8 +166,9 @@ final class ClusterMember {
             return;
         }
         PointSample sample = switch (mix) {
-            case PUT, MERGE, ABSENT, COUNT ->
-                new ChangeCallers(((BenchMap.Own) map).store(), number).point(mix, point, threads, window);
+            case PUT, MERGE, ABSENT, COUNT, INCR, RESET ->
+                new ChangeCallers(((BenchMap.Own) map).store(), number, callers.keys())
+                        .point(mix, point, threads, window);
             case SCAN -> callers.scans(threads, window);
             case READ, HALF, WRITE, SWAP, GETALL, A, B, C, D, E, F -> callers.point(mix, point, threads, window);
             case CLEAR -> throw new IllegalArgumentException("a map is cleared once, and not for a while");

@@ -57,6 +57,8 @@ record ClusterOptions(
                                    merge   merge of such keys
                                    absent  putIfAbsent of new keys
                                    count   merge of one key by all callers
+                                   incr    merge of a random one of --records counters that all callers share
+                                   reset   set of such counters
                                    clear   clear of all records by one caller, once
                                    swap    put of records, which returns the value before
                                    a to f  the workloads of YCSB
@@ -100,6 +102,8 @@ record ClusterOptions(
         MERGE(100),
         ABSENT(100),
         COUNT(100),
+        INCR(100),
+        RESET(100),
         CLEAR(100);
 
         final int writePercent;

@@ -12,6 +12,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.function.ToLongFunction;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
@@ -22,10 +23,10 @@ final class ClusterReport {
 
     private static final int WRITE_BUDGET_MICROS = 75;
     private static final String ROW =
-            "%-6s %7s %10s %8s %8s %8s %9s %8s %7s %7s %6s %6s | %10s %8s %8s %8s %9s | %8s %s%n";
+            "%-6s %7s %10s %8s %8s %8s %9s %8s %7s %7s %7s %6s %6s | %10s %8s %8s %8s %9s | %8s %s%n";
     private static final String CSV_HEADER = "mix,threads,ops_per_s,p50_us,p99_us,p999_us,max_us,cpu_us_per_op,"
             + "cpu_budget_us,read_p50_us,read_p99_us,write_p50_us,write_p99_us,gc_ms,heap_mb,errors,wrong,"
-            + "echo_per_s,echo_p50_us,echo_p99_us,echo_p999_us,echo_cpu_us_per_op,system";
+            + "echo_per_s,echo_p50_us,echo_p99_us,echo_p999_us,echo_cpu_us_per_op,system,gc_max_ms";
     private static final int WARNINGS_SHOWN_MAX = 10;
 
     private final ClusterOptions options;
@@ -96,6 +97,7 @@ final class ClusterReport {
                 "cpu/op",
                 "budget",
                 "gc ms",
+                "gc max",
                 "heapMB",
                 "errors",
                 "wrong",
@@ -116,14 +118,15 @@ final class ClusterReport {
             // By a timetable all runs have the same rate, which would pick any of them.
             runs.sort(Comparator.comparingDouble(
                     options.rate() == 0 ? PointSample::operationsPerSecond : ClusterReport::p99Nanos));
-            String spread = runs.stream()
-                    .map(run -> Long.toString(p99Nanos(run) / 1_000))
-                    .collect(Collectors.joining(" "));
+            String spread = options.rate() == 0
+                    ? "# ops/s of all runs: " + each(runs, run -> Math.round(run.operationsPerSecond())) + "; gc max: "
+                            + each(runs, run -> run.gcPauseMillisMax)
+                    : "# p99 of all runs: " + each(runs, run -> p99Nanos(run) / 1_000);
             PointSample median = runs.remove(runs.size() / 2);
             runs.forEach(median::mergeFaults);
             point(system.getKey(), mix, threads, median, echo);
-            if (options.rate() != 0 && !runs.isEmpty()) {
-                out.println("# p99 of all runs: " + spread);
+            if (!runs.isEmpty()) {
+                out.println(spread);
             }
             if (first == null) {
                 first = median;
@@ -140,6 +143,10 @@ final class ClusterReport {
                         (double) p99Nanos(first) / p99Nanos(median)));
             }
         }
+    }
+
+    private static String each(List<PointSample> runs, ToLongFunction<PointSample> figure) {
+        return runs.stream().mapToLong(figure).mapToObj(Long::toString).collect(Collectors.joining(" "));
     }
 
     private static long p99Nanos(PointSample sample) {
@@ -164,6 +171,7 @@ final class ClusterReport {
                 oneDigit(sample.cpuMicrosPerOperation()),
                 budgetMicros(mix),
                 sample.gcPauseMillis,
+                sample.gcPauseMillisMax,
                 ClusterBench.megabytes(sample.heapBytesMax),
                 sample.errorCount(),
                 sample.wrong,
@@ -182,7 +190,7 @@ final class ClusterReport {
             out.println("#   " + trouble);
         }
         out.flush();
-        csv.add(csvLine(mix, threads, sample, raw) + "," + system);
+        csv.add(csvLine(mix, threads, sample, raw) + "," + system + "," + sample.gcPauseMillisMax);
         if (system.equals(options.systems().get(0))) {
             rates.computeIfAbsent(threads, absent -> new EnumMap<>(Mix.class)).put(mix, sample.operationsPerSecond());
         }

@@ -23,6 +23,7 @@ final class PointSample {
     long cpuNanos;
     long allocatedBytes;
     long gcPauseMillis;
+    long gcPauseMillisMax;
     long heapBytesMax;
     /** The most memory that a scan held; 0 if there was none. */
     long scanBytesMax;
@@ -80,6 +81,7 @@ final class PointSample {
         cpuNanos += other.cpuNanos;
         allocatedBytes += other.allocatedBytes;
         gcPauseMillis += other.gcPauseMillis;
+        gcPauseMillisMax = Math.max(gcPauseMillisMax, other.gcPauseMillisMax);
         heapBytesMax = Math.max(heapBytesMax, other.heapBytesMax);
         scanBytesMax = Math.max(scanBytesMax, other.scanBytesMax);
     }
@@ -113,6 +115,7 @@ final class PointSample {
         text.append("reads=").append(reads.encode()).append(" writes=").append(writes.encode());
         text.append(" wrong=").append(wrong).append(" window=").append(windowNanos);
         text.append(" cpu=").append(cpuNanos).append(" gc=").append(gcPauseMillis);
+        text.append(" gcMax=").append(gcPauseMillisMax);
         text.append(" heap=").append(heapBytesMax).append(" scan=").append(scanBytesMax);
         text.append(" allocated=").append(allocatedBytes).append(" refusals=").append(refusals.encode());
         text.append(" firstWrong=").append(oneWord(firstWrong));
@@ -133,6 +136,7 @@ final class PointSample {
         sample.cpuNanos = Words.number(words, "cpu");
         sample.allocatedBytes = Words.number(words, "allocated");
         sample.gcPauseMillis = Words.number(words, "gc");
+        sample.gcPauseMillisMax = Words.number(words, "gcMax");
         sample.heapBytesMax = Words.number(words, "heap");
         sample.scanBytesMax = Words.number(words, "scan");
         sample.firstWrong = Words.text(words, "firstWrong").replace('_', ' ');

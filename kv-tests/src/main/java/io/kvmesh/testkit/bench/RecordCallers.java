@@ -62,6 +62,11 @@ final class RecordCallers {
         }
     }
 
+    /** The keys of all records, by their number. */
+    List<String> keys() {
+        return Collections.unmodifiableList(Arrays.asList(keys));
+    }
+
     /** Writes the records of a range. */
     PointSample load(int from, int to, int threads, IntConsumer progress) throws InterruptedException {
         AtomicInteger next = new AtomicInteger(from);

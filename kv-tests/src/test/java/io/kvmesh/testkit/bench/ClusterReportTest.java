@@ -1,6 +1,7 @@
 package io.kvmesh.testkit.bench;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
@@ -8,6 +9,7 @@ import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -30,5 +32,32 @@ class ClusterReportTest {
                 ClusterOptions.Mix.A, 16, Map.of("kvmesh", List.of(run(100, 1), run(101, 90), run(102, 5))), null);
 
         assertThat(printed.toString(StandardCharsets.UTF_8)).containsPattern("^a +16 +" + shownRate + " ");
+    }
+
+    @Test
+    void theRateAndTheLongestPauseOfEachRunAreShown() {
+        ByteArrayOutputStream printed = new ByteArrayOutputStream();
+        ClusterReport report = new ClusterReport(
+                ClusterOptions.parse(List.of()), new PrintStream(printed, true, StandardCharsets.UTF_8));
+        PointSample twoMembers = withPause(run(100, 1), 7);
+        twoMembers.merge(PointSample.decode(withPause(run(100, 1), 40).encode()));
+
+        report.points(
+                ClusterOptions.Mix.INCR, 16, Map.of("kvmesh", List.of(twoMembers, withPause(run(90, 1), 5))), null);
+
+        assertThat(printed.toString(StandardCharsets.UTF_8)).contains("# ops/s of all runs: 90 200; gc max: 5 40");
+    }
+
+    @Test
+    void aCollectionCountsAsAPause() {
+        try (LongestPause longest = new LongestPause()) {
+            System.gc();
+            await().until(() -> longest.millis() > 0);
+        }
+    }
+
+    private static PointSample withPause(PointSample sample, long millis) {
+        sample.gcPauseMillisMax = millis;
+        return sample;
     }
 }
