@@ -6,6 +6,7 @@ import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.coordinator.ReplicaPlan.ReplicaGroup;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
+import io.kvmesh.model.KeyOfMap;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.Version;
@@ -128,6 +129,11 @@ final class PromiseRound implements FailureLog.Asker {
     }
 
     private void promiseHere(boolean mayBlock) {
+        KeyOfMap of = new KeyOfMap(map.id(), key);
+        if (context.replica()
+                .waitsForBound(of, ballot.version(), context.scheduler(), () -> promiseHere(false), this::onFailedHere)) {
+            return;
+        }
         if (context.replica()
                 .isTurnOfOther(map.id(), key, ballot.version(), context.scheduler(), () -> promiseHere(false))) {
             return;
@@ -149,8 +155,12 @@ final class PromiseRound implements FailureLog.Asker {
                 onNone(context.self(), Refusal.OVERLOADED, "the read lane is full");
             }
         } catch (KvException e) {
-            onNone(context.self(), ReplicaService.refusalOf(e), String.valueOf(e.getMessage()));
+            onFailedHere(e);
         }
+    }
+
+    private void onFailedHere(KvException failure) {
+        onNone(context.self(), ReplicaService.refusalOf(failure), String.valueOf(failure.getMessage()));
     }
 
     @Override

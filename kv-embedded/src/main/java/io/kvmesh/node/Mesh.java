@@ -32,6 +32,7 @@ import io.kvmesh.repair.RepairHistory;
 import io.kvmesh.repair.RepairHistory.ForgettableDeletions;
 import io.kvmesh.repair.RepairSeams;
 import io.kvmesh.replica.MapLists;
+import io.kvmesh.replica.PromiseBound;
 import io.kvmesh.replica.ReadLeases;
 import io.kvmesh.replica.Replica;
 import io.kvmesh.replica.ReplicaService;
@@ -98,6 +99,7 @@ final class Mesh implements Membership.Listener {
 
     private final NodeId engineNode;
     private final RingFence fence;
+    private final PromiseBound promiseBound;
     private final Bootstrap bootstrap;
     private final RepairSeams repairSeams;
     private final RepairHistory repairHistory;
@@ -171,6 +173,8 @@ final class Mesh implements Membership.Listener {
         directoryHistory = new DirectoryHistory(repairSeams, rebuild, this::useStore);
         givingUp = new GivingUp(repairSeams, repairHistory, membership::handedOver);
         briefings = new Briefings(repairSeams, this::isReady, membership::onAttendanceNews);
+        promiseBound = new PromiseBound(stamps, this::useStore);
+        replica.useBound(promiseBound);
         new MapLists(engine, fence).register(messenger);
         new ReplicaService(engine, stamps, environment.scheduler(), replica).register(messenger);
         if (!config.readLease().isZero()) {
@@ -391,6 +395,8 @@ final class Mesh implements Membership.Listener {
             throw new StoreException("a witness (weight 0) holds no keys, and " + config.directory()
                     + " has some: give it an empty directory");
         }
+        // The floor that Rebuild takes from the clock applies too: an older release may have run since the last save.
+        repairSeams.replica().restore(promiseBound.load(opened));
         rebuild.open(opened, wasMember, environment.boot());
         catchingUp = config.durability() != Durability.SYNC
                 && rebuild.poweredMicros().isPresent();
@@ -606,6 +612,7 @@ final class Mesh implements Membership.Listener {
             NodeStore opened = store;
             store = null;
             if (opened != null) {
+                promiseBound.close(opened);
                 rebuild.noteStop(opened);
                 directoryHistory.save(opened);
                 briefings.save(opened);

@@ -9,6 +9,7 @@ import io.kvmesh.model.MapId;
 import io.kvmesh.model.Mutation;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
+import io.kvmesh.protocol.BallotBound;
 import io.kvmesh.replica.Promise.Remembered;
 import io.kvmesh.storage.Clearings;
 import java.util.ArrayList;
@@ -74,6 +75,9 @@ final class Ballots {
     private final long[] lateBeforeMicros = new long[1 << LATE_BITS];
     private long[] promisedMicros = {};
     private long floorOfAllMicros = NONE;
+
+    /** What earlier runs of this member may have promised. */
+    private BallotBound restored = BallotBound.NONE;
 
     private final BiFunction<MapId, Integer, @Nullable Version> cleared;
 
@@ -203,6 +207,12 @@ final class Ballots {
         floorOfAllMicros = Math.max(floorOfAllMicros, micros);
     }
 
+    /** The same for the bound that earlier runs have saved. */
+    void restore(BallotBound bound) {
+        restored = bound;
+        raiseFloor(bound.allMicros());
+    }
+
     /** The same in one partition. */
     void raiseFloor(int partition, long micros) {
         floorsMicros = raise(floorsMicros, partition, micros);
@@ -231,14 +241,14 @@ final class Ballots {
         Memory memory = memory(map, key);
         if (memory == null) {
             makeRoom(ballot);
-            memory = new Memory(version, forgotten(key));
+            memory = new Memory(version, Math.max(forgotten(key), restored.micros(of)));
         } else {
             memories.remove(of);
         }
         memories.put(of, memory);
-        Version greatest = greatest(partition, memory);
+        Version greatest = greatest(floor(map, key), memory);
         boolean given = ballot.isNewerThan(version)
-                && ballot.timestampMicros() > floor(partition)
+                && ballot.timestampMicros() > floor(map, key)
                 && !memory.promise.isNewerThan(ballot);
         if (given) {
             memory.promise = ballot;
@@ -272,7 +282,7 @@ final class Ballots {
             // Once more.
             return true;
         }
-        if (version.timestampMicros() <= floor(partition)) {
+        if (version.timestampMicros() <= floor(mutation.map(), mutation.key())) {
             return false;
         }
         if (memory == null) {
@@ -324,7 +334,7 @@ final class Ballots {
     boolean neverHad(MapId map, Key key, Version version) {
         Memory memory = memory(map, key);
         long stampMicros = version.timestampMicros();
-        if (stampMicros <= floor(key.partition()) || mayHaveComeLate(version)) {
+        if (stampMicros <= floor(map, key) || mayHaveComeLate(version)) {
             return false;
         }
         return memory == null
@@ -346,11 +356,10 @@ final class Ballots {
 
     /** The greatest version that speaks against a vote for a key, as far as that is known without its cell. */
     Version greatest(MapId map, Key key) {
-        return greatest(key.partition(), memory(map, key));
+        return greatest(floor(map, key), memory(map, key));
     }
 
-    private Version greatest(int partition, @Nullable Memory memory) {
-        long floorMicros = floor(partition);
+    private Version greatest(long floorMicros, @Nullable Memory memory) {
         Version greatest = floorMicros == NONE ? Vote.NOTHING : new Version(floorMicros, Vote.NOTHING.origin());
         if (memory != null) {
             greatest = memory.promise.isNewerThan(greatest) ? memory.promise : greatest;
@@ -489,6 +498,10 @@ final class Ballots {
 
     private long floor(int partition) {
         return Math.max(floorOfAllMicros, of(floorsMicros, partition));
+    }
+
+    private long floor(MapId map, Key key) {
+        return Math.max(floor(key.partition()), restored.micros(new KeyOfMap(map, key)));
     }
 
     private long forgotten(Key key) {

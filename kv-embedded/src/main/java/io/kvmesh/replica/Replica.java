@@ -12,14 +12,17 @@ import io.kvmesh.model.Mutation;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
+import io.kvmesh.protocol.BallotBound;
 import io.kvmesh.replica.RingFence.Verdict;
 import io.kvmesh.runtime.Clock;
+import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
 import io.kvmesh.storage.SeenCell;
 import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.storage.StorageEngine.WriteGate;
 import io.kvmesh.storage.WriteCallback;
 import java.util.List;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -47,6 +50,9 @@ public final class Replica {
 
     /** Null if this member neither gives leases nor asks for them. */
     private volatile @Nullable ReadLeases leases;
+
+    /** Null in a standalone store, whose promises end with the process that relies on them. */
+    private volatile @Nullable PromiseBound bound;
 
     /** One whose member caches nothing. */
     public Replica(StorageEngine engine, RingFence fence, Clock clock) {
@@ -215,6 +221,38 @@ public final class Replica {
      */
     public boolean isTurnOfOther(MapId map, Key key, Version ballot, Scheduler scheduler, Runnable next) {
         return turns.waits(new KeyOfMap(map, key), ballot, scheduler, next);
+    }
+
+    /** Makes promises outlast a restart. Called before the first request. */
+    public void useBound(PromiseBound newBound) {
+        bound = newBound;
+    }
+
+    /** Rejects everything up to the bound that earlier runs have saved. Called before the first request. */
+    public void restore(BallotBound loaded) {
+        engine.exclusively(() -> {
+            ballots.restore(loaded);
+            return null;
+        });
+    }
+
+    /**
+     * Whether the {@link PromiseBound} must be raised first. A ballot may be promised only after this returned false.
+     *
+     * @param retry runs when the bound is saved, and begins with this check again
+     * @param onFailure runs instead if the bound cannot be saved
+     */
+    public boolean waitsForBound(
+            KeyOfMap key, Version ballot, Scheduler scheduler, Runnable retry, Consumer<KvException> onFailure) {
+        PromiseBound given = bound;
+        if (given == null || given.covers(key, ballot.timestampMicros())) {
+            return false;
+        }
+        given.raise(
+                key,
+                ballot.timestampMicros(),
+                failure -> scheduler.schedule(Lane.READ, 0, failure == null ? retry : () -> onFailure.accept(failure)));
+        return true;
     }
 
     /**

@@ -141,9 +141,13 @@ public final class ReplicaService {
     }
 
     private void promise(InboundRequest request, Head head, Version ballot, Version doubted) {
-        boolean waits = !request.isExpired()
-                && replica.isTurnOfOther(
-                        head.of().map(), head.key(), ballot, scheduler, () -> promise(request, head, ballot, doubted));
+        Runnable retry = () -> promise(request, head, ballot, doubted);
+        io.kvmesh.model.KeyOfMap of = new io.kvmesh.model.KeyOfMap(head.of().map(), head.key());
+        if (replica.waitsForBound(of, ballot, scheduler, retry, failure -> Replies.refuse(request, failure))) {
+            return;
+        }
+        boolean waits =
+                !request.isExpired() && replica.isTurnOfOther(head.of().map(), head.key(), ballot, scheduler, retry);
         if (!waits) {
             onRead(request, head, (asked, key, residentOnly) -> {
                 Promise promise = replica.promise(key.map(), key.key(), ballot, doubted, !residentOnly);
