@@ -50,7 +50,12 @@ final class Ancestry {
         TO_FORGOTTEN
     }
 
+    /** The replies to a proposal at one moment: late ones may still arrive on other threads. */
+    private record Accepts(List<NodeId> takenBy, List<NodeId> leftOutBy, boolean isDead) {}
+
     private final PromiseRound promises;
+    private final Map<NodeId, Promise> answers;
+    private final Map<WriteRound, Accepts> accepts = new HashMap<>();
     private final Map<Version, Version> bases = new HashMap<>();
     /** What was found out, by proposal and version: hundreds of versions share one way back. */
     private final Map<Version, Map<Version, Way>> ways = new HashMap<>();
@@ -58,12 +63,13 @@ final class Ancestry {
     private final IdentityHashMap<Promise, Set<Version>> voted = new IdentityHashMap<>();
 
     /** @param doubted the proposals of the operation itself, of which nobody else need remember anything */
-    Ancestry(PromiseRound promises, List<WriteRound> doubted) {
+    Ancestry(PromiseRound promises, PromiseRound.Snapshot replies, List<WriteRound> doubted) {
         this.promises = promises;
+        this.answers = replies.answers();
         if (doubted.isEmpty()) {
             return;
         }
-        for (Promise answer : promises.answers()) {
+        for (Promise answer : answers.values()) {
             answer.lineage().forEach(heard -> bases.put(heard.version(), heard.base()));
             for (Remembered vote : answer.votes()) {
                 if (vote.base().equals(Remembered.FORGOTTEN)) {
@@ -74,6 +80,19 @@ final class Ancestry {
             }
         }
         doubted.forEach(proposal -> bases.put(proposal.cell().version(), proposal.base()));
+        doubted.forEach(this::acceptsOf);
+    }
+
+    private Accepts acceptsOf(WriteRound proposal) {
+        return accepts.computeIfAbsent(proposal, round -> {
+            List<NodeId> replicas = promises.plan().allReplicas();
+            synchronized (round) {
+                return new Accepts(
+                        replicas.stream().filter(round::isTakenBy).toList(),
+                        replicas.stream().filter(round::isLeftOutBy).toList(),
+                        round.isDead());
+            }
+        });
     }
 
     /**
@@ -99,7 +118,8 @@ final class Ancestry {
 
     /** What only one of two replicas took can be read once that one goes on alone. */
     private boolean isDead(WriteRound proposal) {
-        return proposal.isDead() && !promises.majority(proposal::isTakenBy);
+        return acceptsOf(proposal).isDead()
+                && !promises.majority(acceptsOf(proposal).takenBy()::contains);
     }
 
     private Fate fateByVotes(WriteRound proposal) {
@@ -116,9 +136,10 @@ final class Ancestry {
     }
 
     private boolean hasVoted(NodeId replica, Version version, WriteRound proposal) {
-        Promise answer = promises.answerOf(replica);
+        Promise answer = answers.get(replica);
         return (answer != null && remembers(answer, version))
-                || (version.equals(proposal.cell().version()) && proposal.isTakenBy(replica));
+                || (version.equals(proposal.cell().version())
+                        && acceptsOf(proposal).takenBy().contains(replica));
     }
 
     private boolean remembers(Promise answer, Version version) {
@@ -130,7 +151,7 @@ final class Ancestry {
 
     /** Whether a replica voted neither for the proposal nor for anything computed from it. */
     private boolean knowsNothingOf(WriteRound proposal, NodeId replica) {
-        Promise answer = promises.answerOf(replica);
+        Promise answer = answers.get(replica);
         Version proposed = proposal.cell().version();
         return answer != null
                 && knowsAllSince(proposal, replica)
@@ -140,8 +161,10 @@ final class Ancestry {
 
     /** Whether it is known of a replica for what it has voted since. Of a plain write it need not remember itself. */
     private boolean knowsAllSince(WriteRound proposal, NodeId replica) {
-        Promise answer = promises.answerOf(replica);
-        boolean isHeard = !proposal.isPlain() || proposal.isTakenBy(replica) || proposal.isLeftOutBy(replica);
+        Promise answer = answers.get(replica);
+        boolean isHeard = !proposal.isPlain()
+                || acceptsOf(proposal).takenBy().contains(replica)
+                || acceptsOf(proposal).leftOutBy().contains(replica);
         Version proposed = proposal.cell().version();
         return answer != null
                 && isHeard

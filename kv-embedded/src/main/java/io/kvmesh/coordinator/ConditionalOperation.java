@@ -344,11 +344,12 @@ final class ConditionalOperation<R> extends Operation<R> implements WriteRound.O
     }
 
     private void decide(PromiseRound round) {
-        Cell present = round.newest();
+        PromiseRound.Snapshot replies = round.snapshot();
+        Cell present = replies.newest();
         Doubt inPresent = null;
         List<Doubt> open = doubts();
         Ancestry ancestry =
-                new Ancestry(round, open.stream().map(Doubt::proposal).toList());
+                new Ancestry(round, replies, open.stream().map(Doubt::proposal).toList());
         // A proposal that the present value contains has buried or repeated those before it.
         boolean isOneInPresent =
                 open.stream().anyMatch(doubt -> ancestry.fateOf(doubt.proposal(), present) == Fate.IN_PRESENT_VALUE);
@@ -356,7 +357,7 @@ final class ConditionalOperation<R> extends Operation<R> implements WriteRound.O
             Fate fate = ancestry.fateOf(doubt.proposal(), present);
             if (fate == Fate.UNKNOWN && !isOneInPresent) {
                 // Those who have not answered yet may know more.
-                if (round.isComplete() && round.close() && !isHandedOver()) {
+                if (replies.isComplete() && round.close() && !isHandedOver()) {
                     fail(timeout("replicas do not remember what became of it"));
                 }
                 return;

@@ -131,7 +131,8 @@ final class PromiseRound implements FailureLog.Asker {
     private void promiseHere(boolean mayBlock) {
         KeyOfMap of = new KeyOfMap(map.id(), key);
         if (context.replica()
-                .waitsForBound(of, ballot.version(), context.scheduler(), () -> promiseHere(false), this::onFailedHere)) {
+                .waitsForBound(
+                        of, ballot.version(), context.scheduler(), () -> promiseHere(false), this::onFailedHere)) {
             return;
         }
         if (context.replica()
@@ -172,7 +173,7 @@ final class PromiseRound implements FailureLog.Asker {
         }
     }
 
-    private void onPromise(NodeId from, Promise promise) {
+    void onPromise(NodeId from, Promise promise) {
         boolean accepted = ballot.isByClock() && !from.equals(context.self());
         synchronized (this) {
             answers.putIfAbsent(from, promise);
@@ -287,7 +288,7 @@ final class PromiseRound implements FailureLog.Asker {
     }
 
     /** The newest cell of those who promised; null if none has one. */
-    synchronized @Nullable Cell newest() {
+    private @Nullable Cell newest() {
         Cell newest = null;
         for (Promise answer : answers.values()) {
             Cell cell = answer.cell();
@@ -334,8 +335,15 @@ final class PromiseRound implements FailureLog.Asker {
         return greatest;
     }
 
-    synchronized @Nullable Promise answerOf(NodeId replica) {
-        return answers.get(replica);
+    /**
+     * The replies at one moment. Other threads add replies at any time, and a decision that mixes two sets of replies
+     * can take an applied write for a dead one.
+     */
+    record Snapshot(
+            SortedMap<NodeId, Promise> answers, @Nullable Cell newest, boolean isComplete) {}
+
+    synchronized Snapshot snapshot() {
+        return new Snapshot(new TreeMap<>(answers), newest(), isComplete());
     }
 
     synchronized List<Promise> answers() {

@@ -17,11 +17,15 @@ import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
+import io.kvmesh.model.Version;
+import io.kvmesh.replica.Promise;
+import io.kvmesh.replica.Promise.Remembered;
 import io.kvmesh.replica.RecordingMessenger;
 import io.kvmesh.replica.Refusal;
 import io.kvmesh.replica.Replica;
 import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.replica.RingFence;
+import io.kvmesh.replica.Vote;
 import io.kvmesh.ring.Partitioner;
 import io.kvmesh.ring.Ring;
 import io.kvmesh.ring.Token;
@@ -192,6 +196,47 @@ class OutcomeRaceTest {
             case FAILED -> exchange.onReply(from, RecordingMessenger.refusal(Refusal.FAILED, "disk is full"));
             case SILENT -> {}
         }
+    }
+
+    @Test
+    void aLateReplyToABallotDoesNotChangeADecisionUnderWay() {
+        CoordinatorContext context = context();
+        ReplicaPlan plan = ReplicaPlan.ofWrite(context.view().get(), 0, ConsistencyLevel.QUORUM);
+        ConditionalOperation<Void> operation = new ConditionalOperation<>(
+                context,
+                MAP,
+                KEY,
+                ConsistencyLevel.QUORUM,
+                cell -> Step.keep(null),
+                ConditionalOperation.Where.ANYWHERE,
+                DEADLINE_NANOS);
+        Remembered merge = new Remembered(new Version(103, SELF), new Version(100, SELF));
+        Remembered laterSet = new Remembered(new Version(106, SELF), Remembered.FORGOTTEN);
+        Cell present = Cell.of(new byte[] {2}, laterSet.version());
+        WriteRound proposal = new WriteRound(
+                context,
+                operation,
+                MAP,
+                KEY,
+                Cell.of(new byte[] {1}, merge.version()),
+                Vote.computedFrom(merge.base(), List.of()),
+                0,
+                plan,
+                List.of());
+        Ballot ballot = new Ballot(new Version(109, SELF), false, 0);
+        PromiseRound round = new PromiseRound(context, operation, MAP, KEY, ballot, merge.version(), plan);
+        // A closed round collects replies and leaves the decision to this test.
+        round.close();
+        Promise withMerge = new Promise(true, present, Vote.NOTHING, List.of(merge, laterSet), List.of(), 0);
+        round.onPromise(REPLICAS.get(0), new Promise(true, present, Vote.NOTHING, List.of(laterSet), List.of(), 0));
+        round.onPromise(REPLICAS.get(1), withMerge);
+
+        Ancestry underWay = new Ancestry(round, round.snapshot(), List.of(proposal));
+        round.onPromise(REPLICAS.get(2), withMerge);
+
+        assertThat(underWay.fateOf(proposal, present)).isEqualTo(Ancestry.Fate.UNKNOWN);
+        assertThat(new Ancestry(round, round.snapshot(), List.of(proposal)).fateOf(proposal, present))
+                .isEqualTo(Ancestry.Fate.OVERWRITTEN);
     }
 
     private static long count(List<Reply> replies, Reply wanted) {
