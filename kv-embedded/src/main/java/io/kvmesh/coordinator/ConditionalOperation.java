@@ -44,8 +44,8 @@ import org.jspecify.annotations.Nullable;
  *   <li>All this happens under one state of the ring. If that changes, the operation begins again.
  *   <li>Callers of one member that change the same key at the same time share a ballot, see {@link SharedChange}: the
  *       function of each runs on what the one before has made of the key.
- *   <li>A slow function outlasts its ballot. What it has computed is proposed under the next one, if the key is
- *       still the same.
+ *   <li>A function may outlast its ballot, or lose it to a rival. Its result is proposed under the next ballot, if the
+ *       key is still the same.
  * </ol>
  *
  * @param <R> what the caller learns
@@ -93,6 +93,9 @@ final class ConditionalOperation<R> extends Operation<R> implements WriteRound.O
 
     private volatile @Nullable Computed<R> computed;
 
+    /** Whether a slow function has moved the deadline. */
+    private volatile boolean ranSlowly;
+
     /** The caller's thread waits for this, to run the function or to learn the result. */
     private Signal turn = new Signal();
 
@@ -117,7 +120,7 @@ final class ConditionalOperation<R> extends Operation<R> implements WriteRound.O
     private record Doubt(WriteRound proposal, @Nullable SharedChange change) {}
 
     /**
-     * What a slow function has returned.
+     * What the function returned last.
      *
      * @param from the value that it saw; null if there was none
      */
@@ -435,8 +438,12 @@ final class ConditionalOperation<R> extends Operation<R> implements WriteRound.O
         Computed<R> before = computed;
         long beganNanos = context.clock().monotonicNanos();
         Step<R> step = before != null && before.isFrom(from) ? before.step() : function.apply(current);
-        if (where != Where.ANYWHERE && allowForSlowFunction(beganNanos)) {
+        if (where != Where.ANYWHERE) {
+            // Running the function again would give rivals the time to preempt the next ballot, too.
             computed = new Computed<>(from, step);
+        }
+        if (where != Where.ANYWHERE && allowForSlowFunction(beganNanos)) {
+            ranSlowly = true;
             takeNextBallot(change);
         } else if (claimPart()) {
             change.take(this, step);
@@ -690,7 +697,7 @@ final class ConditionalOperation<R> extends Operation<R> implements WriteRound.O
 
     @Override
     public void expire() {
-        if (computed != null && deadlineNanos - context.clock().monotonicNanos() > PAUSE_NANOS_MIN) {
+        if (ranSlowly && deadlineNanos - context.clock().monotonicNanos() > PAUSE_NANOS_MIN) {
             // The time of a round is over that began before a slow function ran.
             return;
         }
