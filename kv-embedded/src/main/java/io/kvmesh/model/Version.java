@@ -1,13 +1,27 @@
 package io.kvmesh.model;
 
+import org.jspecify.annotations.Nullable;
+
 /**
- * When and where a value was written: a hybrid-logical-clock stamp in microseconds, ties broken by the member that
- * coordinated the write. The greater version wins. Immutable.
+ * When and where a value was written: a timestamp of the hybrid logical clock in microseconds, ties broken by the
+ * member that coordinated the write. The greater version wins. Immutable.
  *
- * <p>On a mesh the stamp tells how the value came to be: it is even if it was written whatever the key had, and odd if
- * it was computed from that. Who looks for what became of a change need not remember that.
+ * <p>On a mesh the timestamp is even if the cell is a blind write that took one round, and odd if it was written under
+ * a ballot that a quorum had promised.
  */
 public record Version(long timestampMicros, NodeId origin) implements Comparable<Version> {
+    /** Below all versions: that of a key without a cell. */
+    public static final Version NONE = new Version(Long.MIN_VALUE, new NodeId(0));
+
+    /** The version of a cell; {@link #NONE} if there is no cell. */
+    public static Version of(@Nullable Cell cell) {
+        return cell == null ? NONE : cell.version();
+    }
+
+    /** The newer of two versions. */
+    public static Version max(Version one, Version other) {
+        return other.isNewerThan(one) ? other : one;
+    }
 
     @Override
     public int compareTo(Version other) {
@@ -15,7 +29,7 @@ public record Version(long timestampMicros, NodeId origin) implements Comparable
         return byTime != 0 ? byTime : origin.compareTo(other.origin);
     }
 
-    /** Whether the value was written whatever the key had. Says nothing of what a store wrote that was alone. */
+    /** Whether the timestamp is even. That has no meaning for cells that a standalone store wrote. */
     public boolean isPlain() {
         return (timestampMicros & 1) == 0;
     }

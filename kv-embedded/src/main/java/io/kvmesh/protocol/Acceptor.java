@@ -1,0 +1,323 @@
+package io.kvmesh.protocol;
+
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.KeyOfMap;
+import io.kvmesh.model.MapId;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.Version;
+import io.kvmesh.runtime.Invariants;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The replica's side of the protocol, for all keys of a member: steps 1 to 3. Its driver tells it what a key stores,
+ * and stores what it admits, with no other write in between.
+ *
+ * <p>A key has a {@link KeyRecord} from a prepare or a write-back until some time after its last use. A blind write of
+ * a key without one leaves no trace but its cell. Two bounds stand for the records that are gone:
+ *
+ * <ul>
+ *   <li>The <em>floor</em> covers their open promises. Nothing at or below it is promised or accepted.
+ *   <li><em>Forgotten</em> covers their tables and write-backs. About versions up to it the acceptor is unsure.
+ * </ul>
+ */
+public final class Acceptor {
+    private static final int BUCKET_BITS = 15;
+    private static final long NONE = Long.MIN_VALUE;
+
+    /** Above every origin, so that a version made of a timestamp covers all versions with that timestamp. */
+    private static final NodeId LAST_ORIGIN = new NodeId(-1);
+
+    private final KeyRecords records = new KeyRecords(this::onEvicted);
+
+    /** The floor from before a restart, and of keys whose promises lay far ahead. */
+    private BallotBound floors = BallotBound.NONE;
+
+    /** By partition, as the next two. */
+    private long[] floorsMicros = {};
+
+    /** Up to which ballot the replicas that this one replaces may have had tables. */
+    private long[] inheritedMicros = {};
+
+    private long[] highestMicros = {};
+
+    /** By the hash of a key. By partition, one busy key would make the acceptor unsure about many others. */
+    private long[] forgottenMicros = {};
+
+    private long forgottenOfAllMicros = NONE;
+
+    /**
+     * Takes up after a restart, before any request.
+     *
+     * @param promised no ballot above it was promised before the restart
+     * @param storedMicros the greatest timestamp of any stored cell
+     */
+    public void recover(BallotBound promised, long storedMicros) {
+        floors = promised;
+        forgottenOfAllMicros = storedMicros;
+        raiseFloor(promised.allMicros());
+    }
+
+    /** Rejects every ballot up to a timestamp, and is unsure about every version up to it. */
+    public void raiseFloor(long micros) {
+        floors = floors.withAll(micros);
+        forgottenOfAllMicros = Math.max(forgottenOfAllMicros, micros);
+    }
+
+    /**
+     * Step 1. The driver must have made sure that the ballot is covered by the bound on disk.
+     *
+     * @param isFarAhead whether the ballot lies far ahead of this member's clock
+     * @return a {@link Reply.Promise} or a {@link Reply.Rejected}
+     */
+    public Reply prepare(KeyOfMap key, Version ballot, boolean isFarAhead, @Nullable Cell cell, long nowNanos) {
+        KeyRecord record = records.find(key);
+        Version stored = Version.of(cell);
+        Version greatest = Version.max(stored, promiseOf(key, record));
+        // A table outlives its cell where a tombstone was purged or a partition dropped.
+        greatest = record == null ? greatest : Version.max(greatest, record.table.ballot());
+        if (!ballot.isNewerThan(greatest)) {
+            noteRejection(record);
+            return new Reply.Rejected(greatest);
+        }
+        record = use(key, record, stored, nowNanos);
+        record.contended |= isRival(record.promise, ballot) || isRival(record.stored, ballot);
+        record.promise = ballot;
+        record.promiseIsFarAhead = isFarAhead;
+        record.stored = stored;
+        highestMicros = raise(highestMicros, key.key().partition(), ballot.timestampMicros());
+        long inherited = of(inheritedMicros, key.key().partition());
+        return new Reply.Promise(
+                cell, inherited == NONE ? record.table : AppliedTable.better(record.table, lostUpTo(inherited)));
+    }
+
+    private static boolean isRival(Version earlier, Version ballot) {
+        return !earlier.equals(Version.NONE) && !earlier.origin().equals(ballot.origin());
+    }
+
+    /**
+     * Step 2. If the vote is {@code ACCEPTED} or {@code SUPERSEDED}, the driver writes the cell and replies once that is
+     * durable. The engine keeps the newer cell, and the write makes sure that one is durable too.
+     *
+     * @param stored the version of the key's cell. If that is older than the request's, any older version not below it
+     */
+    public Reply.Voted accept(KeyOfMap key, Request.Accept request, Version stored, long nowNanos) {
+        Version version = request.cell().version();
+        KeyRecord record = records.find(key);
+        AppliedTable table = tableOf(request);
+        if (version.equals(stored) || (record != null && version.equals(record.writtenBackOf(version.origin())))) {
+            if (record != null && table != null && table.ballot().equals(version)) {
+                record.table = AppliedTable.better(record.table, table);
+            }
+            return Reply.Voted.ACCEPTED;
+        }
+        Version promise = promiseOf(key, record);
+        boolean isPreempted = request.kind() != Request.Kind.CHOSEN && promise.isNewerThan(version);
+        if (!isPreempted && version.isNewerThan(stored)) {
+            Invariants.check(
+                    request.kind() == Request.Kind.CHOSEN || record == null || !record.promise.isNewerThan(version),
+                    "I1: only a chosen cell is stored below a promise");
+            store(key, record, request, table, stored, nowNanos);
+            return Reply.Voted.ACCEPTED;
+        }
+        noteRejection(record);
+        Version greatest = Version.max(stored, promise);
+        if (request.kind() != Request.Kind.CHOSEN && isUnsureOf(key, record, version)) {
+            return new Reply.Voted(Reply.Vote.UNSURE, greatest);
+        } else if (isPreempted) {
+            return new Reply.Voted(Reply.Vote.PREEMPTED, greatest);
+        }
+        if (request.kind() == Request.Kind.PROPOSAL) {
+            // The proposal counts as accepted and then overwritten, so later proposers must find its table (I2).
+            store(key, record, request, table, stored, nowNanos);
+        }
+        return new Reply.Voted(Reply.Vote.SUPERSEDED, stored);
+    }
+
+    /** The cell of a proposal never arrives without a table: an older one would pass for complete (I2). */
+    private static @Nullable AppliedTable tableOf(Request.Accept request) {
+        Version version = request.cell().version();
+        AppliedTable table = request.table();
+        Invariants.check(table == null || !table.ballot().isNewerThan(version), "I2: no table is newer than its cell");
+        return table != null || version.isPlain() ? table : AppliedTable.lost(version);
+    }
+
+    private void store(
+            KeyOfMap key,
+            @Nullable KeyRecord known,
+            Request.Accept request,
+            @Nullable AppliedTable table,
+            Version stored,
+            long nowNanos) {
+        Version version = request.cell().version();
+        boolean isWriteBack = request.kind() == Request.Kind.WRITE_BACK || request.kind() == Request.Kind.CHOSEN;
+        if (known == null && table == null && !isWriteBack) {
+            return;
+        }
+        KeyRecord record = table == null && !isWriteBack && known != null ? known : use(key, known, stored, nowNanos);
+        if (table != null) {
+            record.contended |= isRival(record.stored, version);
+            record.table = AppliedTable.better(record.table, table);
+            highestMicros =
+                    raise(highestMicros, key.key().partition(), table.ballot().timestampMicros());
+        }
+        if (isWriteBack && version.isPlain()) {
+            record.noteWrittenBack(version);
+        }
+        record.stored = Version.max(version, stored);
+        record.blockedCopy = false;
+    }
+
+    private boolean isUnsureOf(KeyOfMap key, @Nullable KeyRecord record, Version version) {
+        return version.timestampMicros() <= forgotten(key)
+                || (record != null
+                        && version.isPlain()
+                        && record.writtenBackOf(version.origin()).isNewerThan(version));
+    }
+
+    private static void noteRejection(@Nullable KeyRecord record) {
+        if (record != null) {
+            record.contended = true;
+        }
+    }
+
+    /** The table to send with a write-back of a proposal's cell. */
+    public AppliedTable tableOf(KeyOfMap key, Version version) {
+        KeyRecord record = records.find(key);
+        return record != null && record.table.ballot().equals(version) ? record.table : AppliedTable.lost(version);
+    }
+
+    /** What a promise makes of a cell that repair or streaming copies here. */
+    public enum Copy {
+        ADMITTED,
+        /** The copy would come between a promise and its accept, which should arrive soon. */
+        BLOCKED,
+        /** The promise has blocked a copy before, and no accept has come. The key needs a Paxos repair. */
+        STALLED
+    }
+
+    /** Step 3: whether a copy of this version may be stored. The driver calls {@link #copied} if it stores it. */
+    public Copy admitCopy(KeyOfMap key, Version version, long nowNanos) {
+        KeyRecord record = records.find(key);
+        if (record == null || !forbids(record, version)) {
+            return Copy.ADMITTED;
+        }
+        if (nowNanos - record.usedNanos > KeyRecords.RETAINED_NANOS) {
+            // The floor takes the promise over. It rejects the promised ballot itself, which the copy may undercut.
+            records.evict(key);
+            return Copy.ADMITTED;
+        }
+        Copy verdict = record.blockedCopy ? Copy.STALLED : Copy.BLOCKED;
+        record.blockedCopy = true;
+        return verdict;
+    }
+
+    private static boolean forbids(KeyRecord record, Version version) {
+        return record.promise.isNewerThan(version) && version.isNewerThan(record.stored);
+    }
+
+    /** Notes a copy, which comes without its table. */
+    public void copied(KeyOfMap key, Version version) {
+        KeyRecord record = records.find(key);
+        if (record == null) {
+            forgottenMicros = raise(forgottenMicros, bucket(key), version.timestampMicros());
+        } else if (version.isNewerThan(record.stored)) {
+            record.table = AppliedTable.better(record.table, AppliedTable.lost(version));
+            record.noteWrittenBack(version);
+            record.stored = version;
+            record.blockedCopy = false;
+        }
+    }
+
+    /**
+     * The keys whose promises forbid a partition tombstone: it is a blind delete of each key of a map in one partition.
+     */
+    public List<KeyOfMap> keysPromisedAbove(MapId map, int partition, Version tombstone) {
+        List<KeyOfMap> keys = new ArrayList<>(0);
+        if (tombstone.timestampMicros() <= of(highestMicros, partition)) {
+            records.forEach((key, record) -> {
+                if (key.key().partition() == partition && key.map().equals(map) && forbids(record, tombstone)) {
+                    keys.add(key);
+                }
+            });
+        }
+        return keys;
+    }
+
+    /** The timestamp at or below which nothing is accepted in a partition. */
+    public long floorMicros(int partition) {
+        return Math.max(floors.allMicros(), of(floorsMicros, partition));
+    }
+
+    /** The highest timestamp of a promise or a table in a partition. A replica that replaces this one inherits it. */
+    public long highestPromiseMicros(int partition) {
+        return Math.max(floorMicros(partition), of(highestMicros, partition));
+    }
+
+    /** A new replica rejects all ballots up to the highest one that its source has promised, and lacks their tables. */
+    public void inherit(int partition, long highestPromiseMicros) {
+        floorsMicros = raise(floorsMicros, partition, highestPromiseMicros);
+        inheritedMicros = raise(inheritedMicros, partition, highestPromiseMicros);
+    }
+
+    /** Drops the record of a key, as eviction would. */
+    public void evict(KeyOfMap key) {
+        records.evict(key);
+    }
+
+    private void onEvicted(KeyOfMap key, KeyRecord record) {
+        forgottenMicros = raise(forgottenMicros, bucket(key), record.knownMicros());
+        if (record.isPromiseOpen() && record.promiseIsFarAhead) {
+            floors = floors.withKey(key, record.promise.timestampMicros());
+        } else if (record.isPromiseOpen()) {
+            floorsMicros = raise(floorsMicros, key.key().partition(), record.promise.timestampMicros());
+        }
+    }
+
+    private KeyRecord use(KeyOfMap key, @Nullable KeyRecord known, Version stored, long nowNanos) {
+        KeyRecord record = known;
+        if (record == null) {
+            // No table is newer than the cell.
+            long forgotten = forgotten(key);
+            record = new KeyRecord(
+                    stored.timestampMicros() <= forgotten ? AppliedTable.lost(stored) : lostUpTo(forgotten));
+        }
+        records.use(key, record, nowNanos);
+        return record;
+    }
+
+    /** The highest ballot that may have been promised for a key. */
+    private Version promiseOf(KeyOfMap key, @Nullable KeyRecord record) {
+        long floor = Math.max(floors.micros(key), of(floorsMicros, key.key().partition()));
+        Version promise = record == null ? Version.NONE : record.promise;
+        return floor == NONE || promise.timestampMicros() > floor ? promise : new Version(floor, LAST_ORIGIN);
+    }
+
+    private static AppliedTable lostUpTo(long micros) {
+        return micros == NONE ? AppliedTable.EMPTY : AppliedTable.lost(new Version(micros, LAST_ORIGIN));
+    }
+
+    private long forgotten(KeyOfMap key) {
+        return Math.max(forgottenOfAllMicros, of(forgottenMicros, bucket(key)));
+    }
+
+    private static int bucket(KeyOfMap key) {
+        return KeyOfMap.hash(key.map(), key.key()) >>> (Integer.SIZE - BUCKET_BITS);
+    }
+
+    private static long of(long[] byIndex, int index) {
+        return index < byIndex.length ? byIndex[index] : NONE;
+    }
+
+    private static long[] raise(long[] byIndex, int index, long micros) {
+        long[] raised = byIndex;
+        if (index >= raised.length) {
+            raised = Arrays.copyOf(raised, Math.max(index + 1, 2 * raised.length));
+            Arrays.fill(raised, byIndex.length, raised.length, NONE);
+        }
+        raised[index] = Math.max(raised[index], micros);
+        return raised;
+    }
+}

@@ -1,0 +1,417 @@
+package io.kvmesh.protocol;
+
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.Version;
+import io.kvmesh.runtime.Invariants;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Applies one batch of calls to a key exactly once, by CASPaxos on the key's cell: steps 7 to 12.
+ *
+ * <ol>
+ *   <li>It prepares a ballot. The newest cell of a quorum of promises is the <em>base</em>.
+ *   <li>If an earlier accept of this batch failed, the {@link AppliedTable} and the votes tell whether it took effect
+ *       all the same. If so, the machine makes that final and returns the earlier results.
+ *   <li>Otherwise the driver runs the calls on the base.
+ *   <li>If they change nothing and the base is chosen, the batch was a read. Otherwise the machine proposes the new
+ *       cell, and a quorum of votes completes it. Any failure leads to the next prepare.
+ * </ol>
+ *
+ * <p>Source: Rystsov, "CASPaxos: Replicated State Machines without logs", 2018.
+ */
+public final class CasMachine implements Machine {
+    /** How long the machine waits for the promises beyond a quorum, where those may know more. */
+    static final long STRAGGLER_WAIT_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+
+    private static final long NO_TIME = Long.MIN_VALUE;
+
+    /** What the batch consists of. */
+    public enum Mode {
+        /** Calls of which some depend on the value. */
+        CONDITIONAL,
+        /** Blind writes only. */
+        BLIND,
+        /** A read or a repair. It hears all replicas: a rewrite could hide a write at ONE that only one of them has. */
+        REPAIR
+    }
+
+    enum State {
+        AWAITING_ROUND,
+        PREPARING,
+        /** A quorum has promised, and late votes or promises must tell what became of an earlier accept. */
+        RESOLVING,
+        EVALUATING,
+        ACCEPTING,
+        DONE
+    }
+
+    /**
+     * An accept that may take effect.
+     *
+     * @param results the ballot of the evaluation whose results hold if it does
+     */
+    private record Proposal(AcceptRound votes, Version results) {}
+
+    private final Mode mode;
+    private final WriteEffects out;
+    private final List<AcceptRound> accepts = new ArrayList<>(1);
+
+    /** In the order of their versions, apart from those that are stored nowhere. */
+    private final List<Proposal> proposals = new ArrayList<>(1);
+
+    /** Versions that existed before the latest prepare was sent. */
+    private final List<Version> seen = new ArrayList<>(0);
+
+    private State state = State.AWAITING_ROUND;
+    private int exchanges;
+    private Version above = Version.NONE;
+    private @Nullable Cell candidate;
+    private @Nullable PrepareRound prepare;
+    private long promisedNanos = NO_TIME;
+    private @Nullable Cell base;
+    private AppliedTable table = AppliedTable.EMPTY;
+    private Version results = Version.NONE;
+
+    public CasMachine(Mode mode, WriteEffects out) {
+        this(mode, List.of(), out);
+    }
+
+    /** Takes over the attempts of a {@link WriteMachine}. */
+    CasMachine(Mode mode, List<AcceptRound> attempts, WriteEffects out) {
+        this.mode = mode;
+        this.out = out;
+        for (AcceptRound attempt : attempts) {
+            accepts.add(attempt);
+            proposals.add(new Proposal(attempt, attempt.version()));
+            seen.add(attempt.version());
+            above = Version.max(above, attempt.greatest());
+        }
+        exchanges = attempts.size();
+    }
+
+    /** Tells of a version that exists, which saves a second prepare if that version is the base. Before any round. */
+    public void knowOf(Version version) {
+        seen.add(version);
+        above = Version.max(above, version);
+    }
+
+    /** Offers a cell from outside the quorum, which is the base if no replica has a newer one. Before any round. */
+    public void offer(Cell cell) {
+        candidate = cell;
+        knowOf(cell.version());
+    }
+
+    /** The version that the first ballot must exceed. */
+    public Version above() {
+        return above;
+    }
+
+    @Override
+    public void begin(Round round) {
+        Invariants.check(state == State.AWAITING_ROUND, "a round begins when the one before is over");
+        Invariants.check(!round.ballot().isPlain(), "a ballot has an odd timestamp");
+        Invariants.check(round.ballot().isNewerThan(above), "I5: the ballots of a batch ascend");
+        PrepareRound next = new PrepareRound(exchanges++, round, out);
+        prepare = next;
+        promisedNanos = NO_TIME;
+        state = State.PREPARING;
+        next.start(mode == Mode.REPAIR || firstInDoubt(round.quorum()) != null);
+    }
+
+    @Override
+    public void onReply(int exchange, NodeId from, Reply reply) {
+        boolean collects = state == State.PREPARING || state == State.RESOLVING;
+        if (prepare != null && exchange == prepare.exchange()) {
+            if (collects) {
+                prepare.onReply(from, reply, state == State.PREPARING);
+                onPromises(false);
+            }
+            return;
+        }
+        for (AcceptRound accept : accepts) {
+            if (accept.exchange() == exchange) {
+                accept.onReply(from, reply);
+                onVotes(accept, false);
+                return;
+            }
+        }
+    }
+
+    @Override
+    public void onTick(long nowNanos) {
+        if (state == State.ACCEPTING) {
+            onVotes(lastAccept(), lastAccept().onTick(nowNanos));
+        } else if (state == State.PREPARING || state == State.RESOLVING) {
+            if (prepare().isPromised()) {
+                promisedNanos = promisedNanos == NO_TIME ? nowNanos : promisedNanos;
+                onPromises(nowNanos - promisedNanos >= STRAGGLER_WAIT_NANOS);
+            } else if (prepare().onTick(nowNanos)) {
+                retry(prepare().failure());
+            }
+        }
+    }
+
+    /** @param overdue whether promises beyond the quorum are no longer waited for */
+    private void onPromises(boolean overdue) {
+        PrepareRound promises = prepare();
+        boolean waits = promises.isOpen() && !overdue;
+        if (!promises.isPossible()) {
+            retry(promises.failure());
+        } else if (promises.isPromised() && !(mode == Mode.REPAIR && waits)) {
+            decide(waits);
+        }
+    }
+
+    /** Steps 8 to 10. */
+    private void decide(boolean morePromisesMayCome) {
+        PrepareRound promises = prepare();
+        base = promises.newest();
+        table = promises.bestTable();
+        if (candidate != null && candidate.version().isNewerThan(Version.of(base))) {
+            base = candidate;
+            table = AppliedTable.better(table, AppliedTable.lost(candidate.version()));
+        }
+        if (mayBuildOnBase()) {
+            table = table.with(Version.of(base));
+        } else if (mode != Mode.BLIND) {
+            prepareAgain();
+            return;
+        }
+        Proposal first = firstInDoubt(promises.round().quorum());
+        if (first == null) {
+            evaluate();
+        } else {
+            resolve(first.votes().version(), morePromisesMayCome);
+        }
+    }
+
+    /** Step 10: finds what became of the proposals from {@code first} on. */
+    private void resolve(Version first, boolean morePromisesMayCome) {
+        Round round = prepare().round();
+        Invariants.check(round.ballot().isNewerThan(first), "I3: a quorum has promised above the proposals in doubt");
+        Version latest = table.latestOf(round.self());
+        Proposal applied = appliedProposal(latest);
+        if (applied != null) {
+            confirm(applied);
+        } else if (first.isNewerThan(Version.of(base))) {
+            // A quorum has only older cells, so neither a proposal nor anything built on one is chosen.
+            evaluate();
+        } else if (!first.isNewerThan(Version.max(latest, table.since()))) {
+            waitOrGiveUp(morePromisesMayCome, "replicas do not remember what became of it");
+        } else {
+            AcceptRound unclear = blindWriteThatMayBeVisible(round.quorum());
+            if (unclear == null) {
+                evaluate();
+            } else {
+                // The own replica has promised by now, so it tells whether it had the write and does not store it.
+                unclear.sendDeferred();
+                waitOrGiveUp(unclear.isOpen(), "a replica failed that could tell whether a read has returned it");
+            }
+        }
+    }
+
+    private @Nullable Proposal appliedProposal(Version latest) {
+        for (Proposal proposal : proposals) {
+            if (proposal.votes().version().equals(latest) && !proposal.votes().isNowhere()) {
+                return proposal;
+            }
+        }
+        for (Proposal proposal : proposals) {
+            if (proposal.votes().isBlind() && proposal.votes().wasVisible()) {
+                return proposal;
+            }
+        }
+        return null;
+    }
+
+    /** A blind write carries no table, so a read can have returned it without a trace there. */
+    private @Nullable AcceptRound blindWriteThatMayBeVisible(Quorum quorum) {
+        for (Proposal proposal : proposals) {
+            AcceptRound votes = proposal.votes();
+            if (votes.isBlind()
+                    && Version.of(base).isNewerThan(votes.version())
+                    && !votes.isDead(quorum)
+                    && !votes.isInvisible(quorum)) {
+                return votes;
+            }
+        }
+        return null;
+    }
+
+    private void waitOrGiveUp(boolean moreMayCome, String reason) {
+        if (moreMayCome) {
+            state = State.RESOLVING;
+        } else {
+            stop();
+            out.completeUnknown(reason);
+        }
+    }
+
+    /** The table that names the proposal may be on a minority, where a rival's table could still replace it (I2). */
+    private void confirm(Proposal applied) {
+        Version baseVersion = Version.of(base);
+        boolean isFinal = baseVersion.equals(applied.votes().version()) || baseVersion.equals(table.ballot());
+        results = applied.results();
+        if (isFinal && prepare().isChosen(baseVersion)) {
+            complete(base);
+        } else {
+            proposeBase(true);
+        }
+    }
+
+    private void evaluate() {
+        state = State.EVALUATING;
+        results = prepare().round().ballot();
+        out.evaluate(base, results);
+    }
+
+    /**
+     * Steps 11 and 12: takes the answer to {@link WriteEffects#evaluate}. No effect if the machine has ended meanwhile.
+     *
+     * @param next the cell that the calls leave, under the ballot; null if they change nothing
+     */
+    public void onEvaluated(@Nullable Cell next) {
+        if (state != State.EVALUATING) {
+            return;
+        }
+        PrepareRound promises = prepare();
+        Version baseVersion = Version.of(base);
+        boolean inDoubt = isInDoubt();
+        if (next != null) {
+            propose(next, true);
+        } else if (inDoubt || !promises.isChosen(baseVersion)) {
+            // An earlier proposal can still be chosen until a higher ballot is.
+            proposeBase(inDoubt);
+        } else {
+            long lacking = promises.lacking(baseVersion);
+            if (base != null && lacking != 0) {
+                // The promise that they have just given would keep repair from bringing them the cell.
+                Request.Accept chosen = new Request.Accept(Request.Kind.CHOSEN, base, null);
+                out.send(exchanges++, promises.round().quorum().list(lacking), chosen);
+            }
+            complete(base);
+        }
+    }
+
+    private void proposeBase(boolean tracked) {
+        Version ballot = prepare().round().ballot();
+        if (mayBuildOnBase()) {
+            propose(base == null ? Cell.tombstone(ballot) : base.withVersion(ballot), tracked);
+        } else {
+            prepareAgain();
+        }
+    }
+
+    /** Step 9. Another base may have begun after a blind write that completed after the first promise (I4). */
+    private boolean mayBuildOnBase() {
+        return base == null || prepare().isChosen(base.version()) || seen.contains(base.version());
+    }
+
+    private void prepareAgain() {
+        seen.add(Version.of(base));
+        retry(Retry.NOW);
+    }
+
+    /** @param tracked false if it makes no difference to the calls whether the proposal takes effect */
+    private void propose(Cell cell, boolean tracked) {
+        Round round = prepare().round();
+        Invariants.check(cell.version().equals(round.ballot()), "a proposal has the version of its ballot");
+        Invariants.check(mode == Mode.BLIND || mayBuildOnBase(), "I4: the base is chosen or older than the prepare");
+        Request.Accept accept = new Request.Accept(Request.Kind.PROPOSAL, cell, table.proposedUnder(round.ballot()));
+        // A quorum had nothing newer after the batch began, so every newer cell is concurrent with it (I4).
+        AcceptRound votes = new AcceptRound(exchanges++, round, accept, -1L, out);
+        accepts.add(votes);
+        seen.add(round.ballot());
+        if (tracked) {
+            proposals.add(new Proposal(votes, results));
+        }
+        state = State.ACCEPTING;
+        votes.start(false);
+    }
+
+    private void onVotes(AcceptRound votes, boolean overdue) {
+        if (state == State.DONE) {
+            return;
+        }
+        boolean isCurrent = state == State.ACCEPTING && votes.equals(lastAccept());
+        if (votes.status() == AcceptRound.Status.REACHED) {
+            onReached(votes, isCurrent);
+        } else if (state == State.RESOLVING) {
+            onPromises(false);
+        } else if (isCurrent && (overdue || votes.status() == AcceptRound.Status.FAILED)) {
+            above = Version.max(above, votes.greatest());
+            if (votes.failure() != Retry.FAILURES) {
+                retry(votes.failure());
+            } else if (votes.isRejected()) {
+                retry(Retry.CONTENTION);
+            } else {
+                retry(mayHaveApplied() ? Retry.IN_DOUBT : Retry.FAILURES);
+            }
+        }
+    }
+
+    /** Late votes complete an earlier proposal too, unless a later one is under way, which would resolve it anyway. */
+    private void onReached(AcceptRound votes, boolean isCurrent) {
+        Proposal latest = proposals.isEmpty() ? null : proposals.get(proposals.size() - 1);
+        if (isCurrent) {
+            complete(votes.cell());
+        } else if (latest != null && latest.votes().equals(votes) && votes.equals(lastAccept())) {
+            results = latest.results();
+            complete(votes.cell());
+        }
+    }
+
+    private void complete(@Nullable Cell chosen) {
+        stop();
+        out.complete(results, chosen);
+    }
+
+    private void retry(Retry why) {
+        above = Version.max(above, prepare().greatest());
+        state = State.AWAITING_ROUND;
+        out.nextRound(why, above);
+    }
+
+    private @Nullable Proposal firstInDoubt(Quorum quorum) {
+        for (Proposal proposal : proposals) {
+            if (!proposal.votes().isDead(quorum)) {
+                return proposal;
+            }
+        }
+        return null;
+    }
+
+    /** Whether an earlier accept can still take effect. Then the evaluation must be answered, if only with no calls. */
+    public boolean isInDoubt() {
+        return firstInDoubt(prepare().round().quorum()) != null;
+    }
+
+    /** Whether some replica may have stored a proposal that changes the key. */
+    public boolean mayHaveApplied() {
+        return proposals.stream().anyMatch(proposal -> !proposal.votes().isNowhere());
+    }
+
+    private PrepareRound prepare() {
+        return Objects.requireNonNull(prepare);
+    }
+
+    private AcceptRound lastAccept() {
+        return accepts.get(accepts.size() - 1);
+    }
+
+    @Override
+    public void stop() {
+        accepts.forEach(AcceptRound::dropDeferred);
+        state = State.DONE;
+    }
+
+    @Override
+    public boolean isDone() {
+        return state == State.DONE;
+    }
+}

@@ -1,0 +1,65 @@
+package io.kvmesh.protocol;
+
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.Version;
+import java.util.ArrayList;
+import java.util.List;
+
+/** What an {@link Acceptor} holds in memory about one key. */
+final class KeyRecord {
+    Version promise = Version.NONE;
+
+    /** Whether the promise lay far ahead of this member's clock when it was given. */
+    boolean promiseIsFarAhead;
+
+    /** Not above the version of the stored cell. */
+    Version stored = Version.NONE;
+
+    AppliedTable table;
+
+    /** The latest blind write of each origin that a write-back or a copy has brought. */
+    private List<Version> writtenBack = List.of();
+
+    /** Whether several members have proposed, or a request was rejected. Then a proposer may be in doubt. */
+    boolean contended;
+
+    /** Whether the promise has kept a copy out since a cell was last stored. */
+    boolean blockedCopy;
+
+    long usedNanos;
+
+    KeyRecord(AppliedTable table) {
+        this.table = table;
+    }
+
+    /** Whether the promise forbids more than the stored cell does. */
+    boolean isPromiseOpen() {
+        return promise.isNewerThan(stored);
+    }
+
+    /** The latest blind write of a member that was written back here; {@link Version#NONE} if there is none. */
+    Version writtenBackOf(NodeId origin) {
+        for (Version version : writtenBack) {
+            if (version.origin().equals(origin)) {
+                return version;
+            }
+        }
+        return Version.NONE;
+    }
+
+    void noteWrittenBack(Version version) {
+        List<Version> next = new ArrayList<>(writtenBack);
+        next.removeIf(earlier -> earlier.origin().equals(version.origin()));
+        next.add(version);
+        writtenBack = next;
+    }
+
+    /** The greatest timestamp about which this record knows something that the stored cell does not tell. */
+    long knownMicros() {
+        long micros = Math.max(table.ballot().timestampMicros(), promise.timestampMicros());
+        for (Version version : writtenBack) {
+            micros = Math.max(micros, version.timestampMicros());
+        }
+        return micros;
+    }
+}

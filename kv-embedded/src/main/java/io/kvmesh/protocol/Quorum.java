@@ -1,0 +1,150 @@
+package io.kvmesh.protocol;
+
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.RingEpoch;
+import io.kvmesh.runtime.Invariants;
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * The replicas of one key under one state of the ring, and how many of them a consistency level needs. Immutable.
+ *
+ * <p>A set of replicas is a {@code long} in which bit {@code i} stands for {@code replicas.get(i)}.
+ *
+ * @param replicas live or not, at most 64
+ * @param live the replicas that get requests
+ * @param groups each of which must be satisfied: one for each data centre that counts, and for each of two rings
+ * @param joint whether the groups belong to two configurations, as while the ring changes
+ * @param sloppy whether a fallback member counts in the place of a replica
+ */
+public record Quorum(
+        RingEpoch epoch, List<NodeId> replicas, long live, List<Group> groups, boolean joint, boolean sloppy) {
+    /** Replicas of which {@code required} must answer. */
+    public record Group(long members, int required) {
+        private int count(long set) {
+            return Long.bitCount(members & set);
+        }
+
+        private int size() {
+            return Long.bitCount(members);
+        }
+
+        /** Whether every majority of this group has a member of the set. */
+        private boolean isBlockedBy(long set) {
+            return count(set) >= size() - size() / 2;
+        }
+    }
+
+    public Quorum {
+        Invariants.check(replicas.size() <= Long.SIZE, "a key has at most 64 replicas");
+        Invariants.check(!groups.isEmpty(), "a quorum has a group");
+    }
+
+    /** The set of those among {@code replicas} that are in {@code some}. */
+    public static long setOf(List<NodeId> replicas, List<NodeId> some) {
+        long set = 0;
+        for (int i = 0; i < some.size(); i++) {
+            set |= bit(replicas, some.get(i));
+        }
+        return set;
+    }
+
+    private static long bit(List<NodeId> replicas, NodeId replica) {
+        for (int i = 0; i < replicas.size(); i++) {
+            if (replicas.get(i).value() == replica.value()) {
+                return 1L << i;
+            }
+        }
+        return 0;
+    }
+
+    /** The set of one replica; empty if the member is no replica. */
+    public long bit(NodeId replica) {
+        return bit(replicas, replica);
+    }
+
+    /** The members of a set, in the order of the ring. */
+    public List<NodeId> list(long set) {
+        List<NodeId> members = new ArrayList<>(Long.bitCount(set));
+        for (long left = set; left != 0; left &= left - 1) {
+            members.add(replicas.get(Long.numberOfTrailingZeros(left)));
+        }
+        return members;
+    }
+
+    /** The replicas that count for the level. */
+    public long voters() {
+        long voters = 0;
+        for (Group group : groups) {
+            voters |= group.members;
+        }
+        return voters;
+    }
+
+    /** Whether these replicas satisfy the level. */
+    public boolean isReachedBy(long set) {
+        for (Group group : groups) {
+            if (group.count(set) < group.required) {
+                return false;
+            }
+        }
+        return true;
+    }
+
+    /** Whether the level needs a majority of every group, so that any two quorums intersect. */
+    public boolean isMajority() {
+        for (Group group : groups) {
+            if (2 * group.required <= group.size()) {
+                return false;
+            }
+        }
+        return !sloppy;
+    }
+
+    /** Whether the set is a majority of every group, whatever the level needs. */
+    boolean hasMajorityIn(long set) {
+        for (Group group : groups) {
+            if (2 * group.count(set) <= group.size()) {
+                return false;
+            }
+        }
+        return true;
+    }
+
+    /** Whether no group has a majority outside the set. */
+    boolean isBlockedBy(long set) {
+        for (Group group : groups) {
+            if (!group.isBlockedBy(set)) {
+                return false;
+            }
+        }
+        return true;
+    }
+
+    /**
+     * Whether no read at this level can succeed outside the set. One data centre is enough for that. One of two
+     * configurations is not, since a reader may still use the other one alone.
+     */
+    boolean isUnreadableWithout(long set) {
+        return joint ? isBlockedBy(set) : groups.stream().anyMatch(group -> group.isBlockedBy(set));
+    }
+
+    /** Whether some group has two replicas, of which either may come to serve alone with what it has. */
+    boolean hasPair() {
+        return groups.stream().anyMatch(group -> group.size() == 2);
+    }
+
+    /** The first replicas of an order that complete a quorum together with {@code have}; none of {@code skipped}. */
+    long complement(long have, long skipped, List<NodeId> order) {
+        long chosen = 0;
+        for (int i = 0; i < order.size(); i++) {
+            long bit = bit(order.get(i)) & ~skipped & ~have;
+            for (Group group : groups) {
+                if ((group.members & bit) != 0 && group.count(have | chosen) < group.required) {
+                    chosen |= bit;
+                }
+            }
+        }
+        return chosen;
+    }
+}

@@ -1,0 +1,253 @@
+package io.kvmesh.protocol;
+
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.Version;
+import io.kvmesh.runtime.Invariants;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Reads one key: steps 13 to 15.
+ *
+ * <ol>
+ *   <li>It asks the first replica for its cell, and the rest of a quorum for their versions. It replaces a replica that
+ *       fails, and asks one more if the replies are slow.
+ *   <li>With a quorum of replies the newest version is the result. It fetches that cell if another replica has it.
+ *   <li>It writes the cell back to the replicas that have an older one, and completes when a quorum has it. Otherwise a
+ *       later read could return an older value.
+ *   <li>At a majority level a replica that rejects the write-back makes it read again, and finally escalate.
+ *   <li>Replies after the end still lead to write-backs.
+ * </ol>
+ */
+public final class ReadMachine implements Machine {
+    /** The machine escalates after this many rounds in which replicas rejected the same cell. */
+    static final int SAME_CELL_ROUNDS_MAX = 3;
+
+    /** The same for rounds that find newer cells each time. A prepare would make their writers prepare as well. */
+    static final int CONTESTED_ROUNDS_MAX = 16;
+
+    /** What a read asks of its driver. */
+    public interface ReadEffects extends Effects {
+        /** The read has its result; null if the key has no cell. */
+        void complete(@Nullable Cell cell);
+
+        /** The machine has stopped. A {@link CasMachine} that changes nothing has to get the result. */
+        void escalate();
+    }
+
+    enum State {
+        AWAITING_ROUND,
+        READING,
+        /** The result is fixed: following the later writes of a busy key would never end. */
+        WRITING_BACK,
+        DONE
+    }
+
+    private final ReadEffects out;
+    private State state = State.AWAITING_ROUND;
+    private int exchange = -1;
+    private int contestedRounds;
+    private int sameCellRounds;
+    private Version contested = Version.NONE;
+
+    private @Nullable Round round;
+    private Version[] versions = {};
+    private @Nullable Cell newest;
+    private @Nullable AppliedTable table;
+    private Retry failure = Retry.FAILURES;
+    private boolean hurried;
+    private long asked;
+    private long reading;
+    private long answered;
+    private long writtenBack;
+    private long writing;
+    private long rejected;
+
+    public ReadMachine(ReadEffects out) {
+        this.out = out;
+    }
+
+    @Override
+    public void begin(Round next) {
+        Invariants.check(state == State.AWAITING_ROUND, "a round begins when the one before is over");
+        Quorum quorum = next.quorum();
+        round = next;
+        exchange++;
+        state = State.READING;
+        versions = new Version[quorum.replicas().size()];
+        newest = null;
+        table = null;
+        failure = Retry.FAILURES;
+        hurried = false;
+        asked = reading = answered = writtenBack = writing = rejected = 0;
+        long first = quorum.complement(0, 0, next.order());
+        long source = firstOf(first);
+        read(first & ~source, Request.READ_VERSION);
+        read(source, Request.READ_CELL);
+    }
+
+    @Override
+    public void onReply(int of, NodeId from, Reply reply) {
+        long bit = quorum().bit(from) & (reading | writing);
+        if (of != exchange || bit == 0 || state == State.AWAITING_ROUND) {
+            return;
+        }
+        int index = Long.numberOfTrailingZeros(bit);
+        reading &= ~bit;
+        writing &= ~bit;
+        if (reply instanceof Reply.Value value) {
+            answered |= bit;
+            versions[index] = value.version();
+            if (state == State.READING && Version.of(value.cell()).isNewerThan(Version.of(newest))) {
+                newest = value.cell();
+                table = value.table();
+            }
+        } else if (reply instanceof Reply.Voted voted && voted.vote() == Reply.Vote.ACCEPTED) {
+            versions[index] = Version.of(newest);
+        } else if (reply instanceof Reply.Voted) {
+            rejected |= bit;
+        } else {
+            answered &= ~bit;
+            onFailure(reply);
+        }
+        advance();
+    }
+
+    private void onFailure(Reply reply) {
+        if (state == State.DONE) {
+            return;
+        }
+        failure = reply instanceof Reply.Failure failed ? failure.after(failed) : failure;
+        read(quorum().complement(answered | reading, asked, round().order()), Request.READ_CELL);
+        if (!quorum().isReachedBy(answered | reading)) {
+            state = State.AWAITING_ROUND;
+            out.nextRound(failure, Version.NONE);
+        }
+    }
+
+    @Override
+    public void onTick(long nowNanos) {
+        if (state == State.DONE || state == State.AWAITING_ROUND || hurried || nowNanos - round().hurryNanos() < 0) {
+            return;
+        }
+        hurried = true;
+        out.markSlow(quorum().list(reading | writing));
+        long needed = quorum().complement(answered & ~writing, asked, round().order());
+        read(firstOf(needed != 0 ? needed : ~asked), Request.READ_CELL);
+    }
+
+    private void advance() {
+        if (state == State.AWAITING_ROUND || !quorum().isReachedBy(answered)) {
+            return;
+        }
+        Version result = Version.of(newest);
+        if (state == State.READING) {
+            long ahead = newestHolder(result);
+            if (ahead != 0) {
+                answered &= ~ahead;
+                read(ahead, Request.READ_CELL);
+                return;
+            }
+            state = State.WRITING_BACK;
+        }
+        long older = withOrder(result, -1);
+        writeBack(older & ~writtenBack);
+        if (state == State.DONE) {
+            return;
+        }
+        // A replica with a newer cell or a higher promise says nothing about whether this cell is chosen.
+        long contesting = quorum().isMajority() ? rejected | withOrder(result, 1) : 0;
+        if (quorum().isReachedBy((rejected | (answered & ~older)) & ~contesting)) {
+            state = State.DONE;
+            out.complete(newest);
+        } else if (contesting != 0) {
+            onContested(result);
+        }
+    }
+
+    /** As a rule a write is just arriving, and the next round finds it on all replicas. */
+    private void onContested(Version result) {
+        sameCellRounds = result.equals(contested) ? sameCellRounds + 1 : 1;
+        contested = result;
+        if (++contestedRounds < CONTESTED_ROUNDS_MAX && sameCellRounds < SAME_CELL_ROUNDS_MAX) {
+            state = State.AWAITING_ROUND;
+            out.nextRound(Retry.NOW, Version.NONE);
+        } else {
+            state = State.DONE;
+            out.escalate();
+        }
+    }
+
+    /** The replica that told the newest version, if that is newer than {@code known}; else the empty set. */
+    private long newestHolder(Version known) {
+        long holder = 0;
+        Version greatest = known;
+        for (int i = 0; i < versions.length; i++) {
+            if ((answered >> i & 1) != 0 && versions[i].isNewerThan(greatest)) {
+                holder = 1L << i;
+                greatest = versions[i];
+            }
+        }
+        return holder;
+    }
+
+    /** The replicas that told an older version than this one if the sign is -1, or a newer one if it is 1. */
+    private long withOrder(Version version, int sign) {
+        long set = 0;
+        for (int i = 0; i < versions.length; i++) {
+            if ((answered >> i & 1) != 0 && Integer.signum(versions[i].compareTo(version)) == sign) {
+                set |= 1L << i;
+            }
+        }
+        return set;
+    }
+
+    /** The member of a set that is to be asked first; the empty set if none is live. */
+    private long firstOf(long set) {
+        for (NodeId replica : round().order()) {
+            long bit = quorum().bit(replica) & set;
+            if (bit != 0) {
+                return bit;
+            }
+        }
+        return 0;
+    }
+
+    private void read(long replicas, Request.Read request) {
+        if (replicas != 0) {
+            asked |= replicas;
+            reading |= replicas;
+            out.send(exchange, quorum().list(replicas), request);
+        }
+    }
+
+    private void writeBack(long replicas) {
+        if (replicas != 0 && newest != null) {
+            writtenBack |= replicas;
+            writing |= replicas;
+            out.send(exchange, quorum().list(replicas), new Request.Accept(Request.Kind.WRITE_BACK, newest, table));
+        }
+    }
+
+    private Round round() {
+        return Objects.requireNonNull(round);
+    }
+
+    private Quorum quorum() {
+        return round().quorum();
+    }
+
+    @Override
+    public void stop() {
+        // Only a fixed result is written back.
+        reading = state == State.WRITING_BACK || state == State.DONE ? reading : 0;
+        writing = state == State.AWAITING_ROUND ? 0 : writing;
+        state = State.DONE;
+    }
+
+    @Override
+    public boolean isDone() {
+        return state == State.DONE;
+    }
+}

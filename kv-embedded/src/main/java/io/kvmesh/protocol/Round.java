@@ -1,0 +1,22 @@
+package io.kvmesh.protocol;
+
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.Version;
+import java.util.List;
+
+/**
+ * All that a machine learns of ring and clocks for one attempt. Immutable.
+ *
+ * @param self the coordinator, which need not be a replica
+ * @param order the live replicas, those first that are to be asked first
+ * @param ballot a version that this member has not used for the key; {@link Version#NONE} for a read
+ * @param clockTrusted false if the coordinator's clock gave the ballot, and no other member has confirmed that clock
+ * @param hurryNanos when to stop waiting for silent replicas, and ask other replicas or fallbacks
+ */
+public record Round(
+        NodeId self, Quorum quorum, List<NodeId> order, Version ballot, boolean clockTrusted, long hurryNanos) {
+    /** The set of the coordinator's own replica; empty if it has none. */
+    long local() {
+        return quorum.bit(self) & quorum.live();
+    }
+}

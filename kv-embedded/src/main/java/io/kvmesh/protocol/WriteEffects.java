@@ -1,0 +1,41 @@
+package io.kvmesh.protocol;
+
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.Version;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/** What {@link WriteMachine} and {@link CasMachine} ask of their driver. */
+public interface WriteEffects extends Machine.Effects {
+    /**
+     * The cell of an accept exchange is stored, so the replicas that missed it may get hints.
+     *
+     * @param chosen whether a majority has accepted it
+     */
+    void storeHints(int exchange, boolean chosen);
+
+    /** Fallback members are to keep the cell of an exchange for replicas that are down, fail, or are silent. */
+    void askFallbacks(int exchange, Cell cell, List<NodeId> silent);
+
+    /** The blind write needs a prepare. The driver goes on with {@link WriteMachine#escalated}. */
+    void escalate();
+
+    /**
+     * Runs the calls of the batch on a cell, and answers with {@link CasMachine#onEvaluated}.
+     *
+     * @param base null if the key has no cell
+     */
+    void evaluate(@Nullable Cell base, Version ballot);
+
+    /**
+     * The batch took effect.
+     *
+     * @param applied the ballot of the evaluation, or the version of the blind write, whose results hold
+     * @param chosen a cell that a quorum has; null if the key has none
+     */
+    void complete(Version applied, @Nullable Cell chosen);
+
+    /** The machine has stopped, and the batch may or may not have taken effect. */
+    void completeUnknown(String reason);
+}
