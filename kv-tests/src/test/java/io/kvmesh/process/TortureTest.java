@@ -6,6 +6,7 @@ import io.kvmesh.Effort;
 import io.kvmesh.runtime.RandomSource;
 import io.kvmesh.testkit.bench.Words;
 import io.kvmesh.testkit.process.MeshProcesses;
+import io.kvmesh.testkit.process.SharedKeyCallers;
 import io.kvmesh.testkit.process.TortureRun;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -50,6 +51,8 @@ class TortureTest {
             assertThat(Words.number(result, "rounds")).isEqualTo(6);
             assertThat(Words.number(result, "kills")).isGreaterThanOrEqualTo(7);
             assertThat(Words.number(result, "acknowledged")).isGreaterThan(300);
+            assertThat(Words.number(result, "keys_judged")).isGreaterThanOrEqualTo(6L * SharedKeyCallers.KEYS);
+            assertThat(Words.number(result, "shared_calls")).isGreaterThan(300);
             assertThat(Words.number(result, "operations_one_down")).isPositive();
             assertThat(Double.parseDouble(Words.text(result, "availability_one_down")))
                     .isGreaterThan(0.99);

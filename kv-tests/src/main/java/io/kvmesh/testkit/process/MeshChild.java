@@ -11,6 +11,7 @@ import java.lang.management.ManagementFactory;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.time.Duration;
+import java.time.temporal.ChronoUnit;
 import java.util.Map;
 import java.util.StringJoiner;
 
@@ -88,6 +89,8 @@ public final class MeshChild {
     private void serve() throws IOException, InterruptedException {
         MeshWriters writers = new MeshWriters(link, map, counts, lock, script);
         Assignments assignments = new Assignments(map, script);
+        SharedKeyCallers shared =
+                new SharedKeyCallers(store, link::line, failure -> MeshWriters.reportIfUndocumented(link, failure));
         String line = link.nextCommand();
         while (line != null && !line.equals("stop")) {
             Map<String, String> words = Words.parse(line);
@@ -95,7 +98,19 @@ public final class MeshChild {
                 case "write" ->
                     writers.start(
                             Words.text(words, "writers"), Words.text(words, "sequences"), Words.number(words, "rest"));
-                case "pause" -> link.answer("paused", writers.stop());
+                case "share" ->
+                    shared.start(
+                            Words.text(words, "name"),
+                            Words.text(words, "prefix"),
+                            Duration.of(Words.number(words, "rest"), ChronoUnit.MICROS));
+                case "pause" -> {
+                    shared.stop();
+                    link.answer("paused", writers.stop());
+                }
+                case "readShared" -> {
+                    shared.readAll(Words.text(words, "name"), Words.text(words, "prefix"));
+                    link.answer("readShared", "");
+                }
                 case "calls" -> link.answer("calls", writers.tally().toWords());
                 case "members" -> link.answer("members", members());
                 case "dump" -> dump();

@@ -28,6 +28,10 @@ public final class MeshProcesses implements AutoCloseable {
     private final List<ChildJvm> members = new ArrayList<>();
 
     private final Ledger ledger;
+    private final SharedKeyHistory history = new SharedKeyHistory();
+    private boolean sharesKeys;
+    private int historyChecks;
+    private int sharedCommands;
     private long restMicros;
     private String certificate = "";
     /** Guarded by the monitor of the members. */
@@ -66,6 +70,11 @@ public final class MeshProcesses implements AutoCloseable {
     /** Lets all writers that are started from now on rest after each operation, so that they leave time to others. */
     public void restAfterWrites(Duration rest) {
         restMicros = rest.toNanos() / 1_000;
+    }
+
+    /** From now on, callers that race for shared keys start and pause together with each member's writers. */
+    void shareKeys() {
+        sharesKeys = true;
     }
 
     public int size() {
@@ -133,6 +142,10 @@ public final class MeshProcesses implements AutoCloseable {
         return ledger;
     }
 
+    public SharedKeyHistory history() {
+        return history;
+    }
+
     /** The numbers of a member's writers. */
     public List<Integer> writersOf(int member) {
         List<Integer> writers = new ArrayList<>();
@@ -156,6 +169,27 @@ public final class MeshProcesses implements AutoCloseable {
         String names =
                 String.join(",", writersOf(number).stream().map(String::valueOf).toList());
         member(number).send("write writers=" + names + " sequences=" + sequences + " rest=" + restMicros);
+        if (sharesKeys) {
+            member(number).send("share " + sharedWords() + " rest=" + restMicros);
+        }
+    }
+
+    /** A name that no caller has had, and keys that have not been checked. */
+    private String sharedWords() {
+        return "name=c" + ++sharedCommands + " prefix=round" + (historyChecks + 1) + "-";
+    }
+
+    /**
+     * Reads the shared keys through one member, and checks their history. All writers must be paused. Later calls use
+     * new keys, which bounds the memory of a long run.
+     */
+    void checkSharedKeysThrough(int number) {
+        member(number).ask("readShared " + sharedWords(), "readShared", PATIENCE);
+        history.check();
+        historyChecks++;
+        if (!history.faults().isEmpty()) {
+            throw new IllegalStateException(String.join("\n", history.faults()));
+        }
     }
 
     public Map<String, String> pauseWriters(int number) {
@@ -246,7 +280,15 @@ public final class MeshProcesses implements AutoCloseable {
                 .arguments("port=" + ports.get(number), "seeds=" + LocalPorts.addresses(ports))
                 .arguments("expect=" + size(), "partitions=" + PARTITIONS, "joinMillis=30000")
                 .arguments("writes=" + writes.get(number), "certificate=" + certificate)
-                .onOtherLine(ledger::onLine)
+                .onOtherLine(this::onLine)
                 .start();
+    }
+
+    private void onLine(String line) {
+        if (line.startsWith(SharedKeyHistory.MARK)) {
+            history.onLine(line);
+        } else {
+            ledger.onLine(line);
+        }
     }
 }

@@ -164,6 +164,10 @@ final class MeshWriters {
         if (failure instanceof WriteTimeoutException && failure.outcome() == Outcome.UNKNOWN) {
             unknown.incrementAndGet();
         }
+        reportIfUndocumented(link, failure);
+    }
+
+    static void reportIfUndocumented(ChildLink link, RuntimeException failure) {
         if (!DOCUMENTED.contains(failure.getClass())) {
             link.line("u " + Thread.currentThread().getName() + ": " + failure);
         }

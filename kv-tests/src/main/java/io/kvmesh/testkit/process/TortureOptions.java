@@ -15,7 +15,8 @@ record TortureOptions(int minutes, int members, long seed, boolean tls) {
         usage: torture [--minutes M] [--members N] [--seed S] [--tls]
           Members in separate JVMs write at QUORUM while one or two of them are killed (kill -9) or stopped, also
           while they start, or all are killed at once, a round at a time. Every acknowledged write is verified after
-          each round.
+          each round. Other callers race for shared keys through all members, with set, merge, get and more, some with
+          slow functions. Their history is checked for linearizability after each round.
           --minutes M   how long, from 1 to 100000 (default 30); the round that has begun is played to its end
           --members N   how many, from 3 to 9 (default 3)
           --seed S      draws the rounds; a number (default: a new one, which is printed)
@@ -23,8 +24,10 @@ record TortureOptions(int minutes, int members, long seed, boolean tls) {
           The last line is for machines. operations: calls of the map, repetitions included; unknown: writes of
           which nobody was told whether they had an effect; failures: failed calls by exception;
           availability_one_down: the share of calls that succeeded at the others, from the moment one member was
-          killed or stopped until all saw each other again. The exit status is 1 if an acknowledged write was lost,
-          a value was wrong, or a call failed in a way that is not documented.
+          killed or stopped until all saw each other again. These figures leave out the calls of shared keys:
+          shared_calls, of which shared_failed had no effect and shared_unknown had an unknown outcome. keys_undecided:
+          shared keys without a final read. The exit status is 1 if an acknowledged write was lost, a value was wrong,
+          a shared key was undecided or not linearizable, or a call failed in a way that is not documented.
         """;
 
     private static final int MINUTES_MAX = 100_000;

@@ -18,6 +18,7 @@ import java.util.concurrent.locks.LockSupport;
  *       on.
  *   <li>When all members see each other again, the writers pause and a member reads all keys at QUORUM.
  *   <li>The ledger tells whether what was read may be so.
+ *   <li>The history of the keys that the callers of all members shared in this round must be linearizable.
  * </ol>
  *
  * <p>What share of the calls succeeded while one member was down is counted at the others, from the moment of the harm
@@ -54,6 +55,7 @@ public final class TortureRun {
     public void start() {
         out.println("members ready after " + mesh.start() + " ms");
         mesh.awaitAllAlive(RETURN_MAX);
+        mesh.shareKeys();
         for (int i = 0; i < mesh.size(); i++) {
             mesh.continueWriters(i);
         }
@@ -201,6 +203,7 @@ public final class TortureRun {
         pauseAll();
         tally.sample(allMembers());
         allMembers().forEach(mesh::readAllThrough);
+        mesh.checkSharedKeysThrough(0);
         mesh.stop();
     }
 
@@ -212,7 +215,7 @@ public final class TortureRun {
                 Locale.ROOT,
                 "members=%d rounds=%d kills=%d stops=%d operations=%d acknowledged=%d increments=%d locks=%d "
                         + "unknown=%d lost=%d wrong=%d undocumented=%d failures=%s operations_one_down=%d "
-                        + "availability_one_down=%.5f",
+                        + "availability_one_down=%.5f %s",
                 mesh.size(),
                 rounds,
                 kills,
@@ -227,7 +230,8 @@ public final class TortureRun {
                 ledger.undocumented(),
                 total.failuresText(),
                 oneDown.calls(),
-                oneDown.availability());
+                oneDown.availability(),
+                mesh.history().counts().toWords());
     }
 
     private List<Integer> allMembers() {
@@ -303,11 +307,17 @@ public final class TortureRun {
         write();
         pauseAll();
         tally.sample(allMembers());
-        mesh.readAllThrough(random.nextInt(mesh.size()));
+        int reader = random.nextInt(mesh.size());
+        mesh.readAllThrough(reader);
+        mesh.checkSharedKeysThrough(reader);
         rounds++;
         out.printf(
-                "round %d: %s; %d acknowledged, %d reads verified%n",
-                rounds, text, mesh.ledger().acknowledgements(), mesh.ledger().reads());
+                "round %d: %s; %d acknowledged, %d reads verified, %d calls of shared keys checked%n",
+                rounds,
+                text,
+                mesh.ledger().acknowledgements(),
+                mesh.ledger().reads(),
+                mesh.history().counts().calls());
         allMembers().forEach(mesh::continueWriters);
     }
 

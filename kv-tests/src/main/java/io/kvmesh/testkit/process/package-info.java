@@ -4,6 +4,9 @@
  * {@link io.kvmesh.testkit.process.MeshChild} is a process with one member,
  * {@link io.kvmesh.testkit.process.MeshProcesses} are three of them, {@link io.kvmesh.testkit.process.TortureRun} does
  * them harm, and {@link io.kvmesh.testkit.process.Torture} is the command line.
+ *
+ * <p>Calls that race for one key are recorded by {@link io.kvmesh.testkit.process.RecordingCaller}, and checked for
+ * linearizability by {@link io.kvmesh.testkit.process.SharedKeyHistory}.
  */
 @NullMarked
 package io.kvmesh.testkit.process;
