@@ -4,6 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.kvmesh.testkit.bench.LocalPorts;
+import io.kvmesh.testkit.process.SharedKeyCallers;
+import io.kvmesh.testkit.process.SharedKeyHistory;
+import io.kvmesh.transport.Hello;
 import java.io.BufferedReader;
 import java.io.File;
 import java.io.IOException;
@@ -32,16 +35,22 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Replaces the members of a mesh under load, one by one, from the previous library to this one and back. */
+/**
+ * Replaces the members of a mesh under load, one by one, from the previous library to this one and back. Calls of keys
+ * that only one member uses must not fail. Calls of keys that all members share must be linearizable.
+ */
 @Tag("long")
 @Timeout(value = 15, unit = TimeUnit.MINUTES, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
 class RollingUpgradeTest {
     /** The last library of the previous version of the protocol. It is built from the history of the repository. */
-    private static final String PREVIOUS = "6ceeab3a";
+    private static final String PREVIOUS = "4d35c3eb";
+
+    private static final int PREVIOUS_PROTOCOL = 5;
 
     private final List<Integer> ports = LocalPorts.free(3);
     private final Process[] members = new Process[3];
     private final long[] rounds = new long[3];
+    private final List<Path> histories = new ArrayList<>();
 
     @TempDir
     Path directory;
@@ -56,12 +65,12 @@ class RollingUpgradeTest {
     }
 
     @Test
-    void noCallFailsOnTheWayThereAndBack() throws Exception {
+    void callsStayLinearizableOnTheWayThereAndBack() throws Exception {
         String present = System.getProperty("java.class.path");
         String others = Stream.of(present.split(File.pathSeparator))
                 .filter(entry -> !entry.contains("kv-embedded"))
                 .collect(Collectors.joining(File.pathSeparator));
-        String previous = buildPrevious(others) + File.pathSeparator + others;
+        String previous = buildPrevious(present) + File.pathSeparator + others;
         for (int i = 0; i < 3; i++) {
             start(i, previous, false);
         }
@@ -70,18 +79,42 @@ class RollingUpgradeTest {
             if (step == 2) {
                 assertThat(ask(0, "repair")).isEqualTo("true");
                 assertThat(ask(2, "repair")).isEqualTo("true");
-                assertThat(protocolsOf(0)).containsExactlyInAnyOrder("5", "5", "4");
+                assertThat(protocolsOf(0)).containsExactlyInAnyOrder(Hello.VERSION, Hello.VERSION, PREVIOUS_PROTOCOL);
             }
             stop(step % 3);
             start(step % 3, step < 3 ? present : previous, step < 3);
         }
         awaitAllReady();
         for (int i = 0; i < 3; i++) {
+            ask(i, "pause");
+        }
+        for (int i = 0; i < 3; i++) {
+            ask(i, "read");
+        }
+        for (int i = 0; i < 3; i++) {
             stop(i);
         }
         System.out.println("rounds of calls: " + Arrays.toString(rounds));
+        checkSharedKeys();
     }
 
+    private void checkSharedKeys() throws IOException {
+        SharedKeyHistory history = new SharedKeyHistory();
+        for (Path file : histories) {
+            try (Stream<String> lines = Files.lines(file)) {
+                lines.forEach(history::onLine);
+            }
+        }
+        history.check();
+        System.out.println(history.counts().toWords());
+        assertThat(history.faults()).isEmpty();
+        assertThat(history.counts().judged()).isEqualTo(SharedKeyCallers.KEYS);
+    }
+
+    /**
+     * Micrometer is not on the class path of these tests. So the adapter for it is left out, and the compiler takes its
+     * signatures from the present library. A member loads the adapter only if Micrometer is there.
+     */
     private Path buildPrevious(String classPath) throws Exception {
         Path archive = directory.resolve("previous.zip");
         Assumptions.assumeTrue(Files.exists(Path.of("../.git")), "these sources have no history");
@@ -103,7 +136,9 @@ class RollingUpgradeTest {
                 List.of("-proc:none", "-nowarn", "-encoding", "UTF-8", "-d", classes.toString(), "-cp", classPath));
         try (FileSystem zip = FileSystems.newFileSystem(archive);
                 Stream<Path> files = Files.walk(zip.getPath("kv-embedded"))) {
-            for (Path file : files.filter(Files::isRegularFile).toList()) {
+            for (Path file : files.filter(Files::isRegularFile)
+                    .filter(path -> !path.endsWith("MicrometerMetrics.java"))
+                    .toList()) {
                 Path source = directory.resolve(file.toString());
                 Files.createDirectories(source.getParent());
                 arguments.add(Files.copy(file, source).toString());
@@ -115,6 +150,8 @@ class RollingUpgradeTest {
     }
 
     private void start(int member, String classPath, boolean isPresent) throws IOException {
+        Path history = directory.resolve("process" + histories.size());
+        histories.add(history);
         members[member] = new ProcessBuilder(
                         Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                         "-Xmx256m",
@@ -125,7 +162,8 @@ class RollingUpgradeTest {
                         directory.resolve("member-" + member).toString(),
                         ports.get(member).toString(),
                         LocalPorts.addresses(ports),
-                        Boolean.toString(isPresent))
+                        Boolean.toString(isPresent),
+                        history.toString())
                 .redirectErrorStream(true)
                 .start();
     }
@@ -147,7 +185,7 @@ class RollingUpgradeTest {
                         .allMatch("true"::equals));
     }
 
-    private List<String> protocolsOf(int member) throws Exception {
+    private List<Integer> protocolsOf(int member) throws Exception {
         HttpRequest request = HttpRequest.newBuilder(URI.create(ask(member, "address") + "/api/v1/admin/ring"))
                 .build();
         String ring = HttpClient.newHttpClient()
@@ -156,7 +194,7 @@ class RollingUpgradeTest {
         return Pattern.compile("\"protocol\":(\\d+)")
                 .matcher(ring)
                 .results()
-                .map(found -> found.group(1))
+                .map(found -> Integer.valueOf(found.group(1)))
                 .toList();
     }
 

@@ -2,10 +2,15 @@ package io.kvmesh.process;
 
 import io.kvmesh.KvStore;
 import io.kvmesh.api.KeyRange;
+import io.kvmesh.api.KvException.Outcome;
 import io.kvmesh.api.KvMap;
+import io.kvmesh.api.WriteTimeoutException;
+import io.kvmesh.testkit.process.SharedKeyCallers;
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
+import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -17,9 +22,10 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * A member of {@link RollingUpgradeTest}, which runs with either library. Its callers use every kind of call until its
- * input ends; then it prints how many there were and what went wrong.
+ * input ends; then it prints how many there were and what went wrong. Calls of shared keys are recorded in a file.
  */
 final class UpgradeMember {
+    private static final String KEY_PREFIX = "key";
     private static final Queue<String> FAULTS = new ConcurrentLinkedQueue<>();
     private static final AtomicLong CALLS = new AtomicLong();
 
@@ -28,7 +34,7 @@ final class UpgradeMember {
     /**
      * Runs the member.
      *
-     * @param arguments directory, port, seeds, and whether the library is the present one
+     * @param arguments directory, port, seeds, whether the library is the present one, and the file for the history
      */
     public static void main(String[] arguments) throws Exception {
         KvStore.Builder builder = KvStore.builder()
@@ -43,16 +49,29 @@ final class UpgradeMember {
                 .operationTimeout(Duration.ofSeconds(20))
                 .joinTimeout(Duration.ofMinutes(2));
         boolean isPresent = Boolean.parseBoolean(arguments[3]);
-        try (KvStore store = (isPresent ? builder.http(0) : builder).open();
+        Path history = Path.of(arguments[4]);
+        String name = history.getFileName().toString();
+        try (PrintStream lines = new PrintStream(Files.newOutputStream(history), false, StandardCharsets.UTF_8);
+                KvStore store = (isPresent ? builder.http(0) : builder).open();
                 BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8))) {
             AtomicBoolean stops = new AtomicBoolean();
             KvMap<String, Long> map = store.map("m", String.class, Long.class);
             Thread caller = new Thread(() -> call(map, arguments[1], stops));
             caller.start();
+            SharedKeyCallers shared = new SharedKeyCallers(store, lines::println, UpgradeMember::onSharedFailure);
+            shared.start(name, KEY_PREFIX, Duration.ofMillis(1));
             for (String line = in.readLine(); line != null; line = in.readLine()) {
                 System.out.println("= "
                         + switch (line) {
-                            case "ready" -> store.admin().isSafe() && CALLS.get() >= 300;
+                            case "ready" -> store.admin().isSafe() && CALLS.get() >= 300 && shared.returned() >= 300;
+                            case "pause" -> {
+                                shared.stop();
+                                yield true;
+                            }
+                            case "read" -> {
+                                shared.readAll(name, KEY_PREFIX);
+                                yield true;
+                            }
                             case "repair" ->
                                 store.admin().startRepair("m").join().isComplete();
                             default -> store.httpAddress().orElseThrow();
@@ -60,7 +79,16 @@ final class UpgradeMember {
             }
             stops.set(true);
             caller.join();
+            shared.stop();
             System.out.println("= " + map.get("count " + arguments[1]) + " " + CALLS + " " + FAULTS);
+        }
+    }
+
+    /** While versions are mixed, a contended write may end with an unknown outcome. No other failure is allowed. */
+    private static void onSharedFailure(RuntimeException failure) {
+        if (!(failure instanceof WriteTimeoutException timeout && timeout.outcome() == Outcome.UNKNOWN)) {
+            FAULTS.add(failure.toString());
+            CALLS.addAndGet(300);
         }
     }
 
