@@ -9,9 +9,10 @@ import io.kvmesh.testkit.SimMember;
 import io.kvmesh.testkit.SimThread;
 import io.kvmesh.testkit.history.EntryCall;
 import io.kvmesh.testkit.history.EntryCall.Observation;
+import io.kvmesh.testkit.history.EntrySearch;
 import io.kvmesh.testkit.history.ExpiringEntryModel;
 import io.kvmesh.testkit.history.ExpiringEntryModel.CallInTime;
-import io.kvmesh.testkit.history.LinearizabilitySearch;
+import io.kvmesh.testkit.history.Judgement;
 import io.kvmesh.testkit.history.Linearization;
 import io.kvmesh.testkit.history.Linearization.Verdict;
 import io.kvmesh.testkit.history.Operation;
@@ -37,6 +38,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class AtomicCallers {
     static final String MAP = "atomic";
+    static final String CHECKER = "ChangesAreAtomic";
 
     private static final MapSpec<String, String> SPEC =
             MapSpec.of(MAP, String.class, String.class).atomic();
@@ -71,8 +73,6 @@ final class AtomicCallers {
     /** More keys than there are partitions, which are cleared as a whole then. Larger rings are left alone. */
     private static final int FILLERS = 33;
 
-    private static final long STATES_PER_KEY_MAX = 1_000_000;
-    private static final long STATES_PER_RACE_MAX = 10_000;
     private static final long STAMP_AHEAD_NANOS = Duration.ofSeconds(2).toNanos();
 
     private final SimCluster cluster;
@@ -357,30 +357,32 @@ final class AtomicCallers {
     }
 
     /**
-     * The keys whose calls have no order that explains them.
+     * Searches each key for an order of its calls that explains their results.
      *
      * @param clocksApartNanos see {@link ExpiringEntryModel}
      */
-    List<Violation> judge(long clocksApartNanos) {
+    Judgement judge(long clocksApartNanos) {
         List<Violation> violations = new ArrayList<>();
+        List<Verdict> verdicts = new ArrayList<>();
         attempts.forEach((key, made) -> {
             List<TimedCall<CallInTime>> calls = new ArrayList<>();
             for (Attempt attempt : made) {
                 attempt.calls.forEach(call -> calls.add(attempt.timed(call)));
             }
             addClearings(calls, made, clocksApartNanos);
-            Linearization<CallInTime> found = LinearizabilitySearch.run(
-                    new ExpiringEntryModel(clocksApartNanos), calls, races ? STATES_PER_RACE_MAX : STATES_PER_KEY_MAX);
+            Linearization<CallInTime> found = EntrySearch.run(new ExpiringEntryModel(clocksApartNanos), calls);
+            verdicts.add(found.verdict());
             if (found.verdict() == Verdict.NOT_LINEARIZABLE) {
                 long seenNanos =
                         found.unplaced().isEmpty() ? 0 : found.unplaced().get(0).latestNanos();
                 violations.add(new Violation(
-                        "ChangesAreAtomic",
+                        CHECKER,
                         "no order of the calls for " + key + " explains what they returned",
                         seenNanos,
                         found.lines()));
             }
         });
-        return violations;
+        int undecided = Collections.frequency(verdicts, Verdict.UNDECIDED);
+        return new Judgement(verdicts.size() - undecided, undecided, violations);
     }
 }

@@ -29,6 +29,7 @@ final class Campaign {
     private long faults;
     private long violations;
     private final List<Long> failing = new ArrayList<>();
+    private final CheckerCounts counts = new CheckerCounts();
 
     Campaign(SimulateOptions options, ErrorLog errorLog, PrintStream out) {
         this.options = options;
@@ -46,8 +47,8 @@ final class Campaign {
         return Scenario.draw(RandomSource.seeded(~seed));
     }
 
-    /** Runs all seeds, or as many as time and failures allow. Returns how many failed. */
-    int run() throws InterruptedException {
+    /** Runs all seeds, or as many as time and failures allow. Returns whether the campaign passed. */
+    boolean run() throws InterruptedException {
         List<Thread> workers = new ArrayList<>();
         for (int i = 0; i < options.threads(); i++) {
             Thread worker = new Thread(this::work, "simulate-" + i);
@@ -59,8 +60,10 @@ final class Campaign {
             worker.join();
         }
         synchronized (this) {
-            report("RESULT ");
-            return failing.size();
+            List<String> undecided = counts.tooManyUndecided();
+            undecided.forEach(line -> out.println("FAILED " + line));
+            out.println("RESULT " + progress() + " " + counts);
+            return failing.isEmpty() && undecided.isEmpty();
         }
     }
 
@@ -90,23 +93,29 @@ final class Campaign {
         operations += result.operations();
         faults += result.faults();
         violations += result.violations().size();
+        counts.add(result.judgements());
+        result.judgements().forEach((checker, judgement) -> {
+            if (judgement.undecided() > 0) {
+                out.println("UNDECIDED seed=" + result.seed() + " scenario="
+                        + result.scenario().name() + " checker=" + checker + " cases=" + judgement.undecided());
+            }
+        });
         if (!result.isGood()) {
             failing.add(result.seed());
             SeedReport.print(result, options, out);
         }
         if (System.nanoTime() - progressNanos >= PROGRESS_EVERY.toNanos()) {
             progressNanos = System.nanoTime();
-            report("");
+            out.println(progress());
         }
     }
 
-    private void report(String prefix) {
+    private String progress() {
         double seconds = (System.nanoTime() - startNanos) / NANOS_PER_SECOND;
-        out.printf(
+        return String.format(
                 Locale.ROOT,
-                "%sseeds=%d virtual_hours=%.1f events=%d operations=%d faults=%d violations=%d failing_seeds=%d "
-                        + "seconds=%.0f virtual_seconds_per_second=%.0f%n",
-                prefix,
+                "seeds=%d virtual_hours=%.1f events=%d operations=%d faults=%d violations=%d failing_seeds=%d "
+                        + "seconds=%.0f virtual_seconds_per_second=%.0f",
                 seedsRun,
                 virtualNanos / NANOS_PER_SECOND / SECONDS_PER_HOUR,
                 events,

@@ -13,6 +13,7 @@ import io.kvmesh.storage.StorageConfig;
 import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.SimMember;
+import io.kvmesh.testkit.history.Judgement;
 import io.kvmesh.testkit.history.Violation;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -26,6 +27,8 @@ import org.jspecify.annotations.Nullable;
 
 /** Looks at members from outside and inside at the end of a run. Confined to the simulation's thread. */
 final class EndStates {
+    static final String SPREAD_CHECKER = "ReplicasAreSpread";
+
     /** With fewer partitions or tokens, shares are too coarse to be even. */
     private static final int EVEN_PARTITIONS_MIN = 128;
 
@@ -35,7 +38,7 @@ final class EndStates {
     private EndStates() {}
 
     /** The members that hold much more than their share. */
-    static List<Violation> imbalance(SimCluster cluster, RunSettings settings) {
+    static Judgement imbalance(SimCluster cluster, RunSettings settings) {
         if (settings.partitions() < EVEN_PARTITIONS_MIN
                 || settings.vnodes() < EVEN_VNODES_MIN
                 || cluster.members().stream()
@@ -43,19 +46,19 @@ final class EndStates {
                                 .distinct()
                                 .count()
                         > 1) {
-            return List.of();
+            return Judgement.NOT_RUN;
         }
         List<MemberInfo> members = cluster.running().get(0).store().admin().members();
         double mean =
                 members.stream().mapToDouble(MemberInfo::ownership).average().orElseThrow();
-        return members.stream()
+        return Judgement.ofRun(members.stream()
                 .filter(member -> member.ownership() > SHARE_TO_MEAN_MAX * mean)
                 .map(member -> new Violation(
-                        "ReplicasAreSpread",
+                        SPREAD_CHECKER,
                         share(member) + " is far above the mean of " + mean,
                         cluster.loop().nowNanos(),
                         List.of()))
-                .toList();
+                .toList());
     }
 
     /** The numbers of the members that hold each key, as the ring has it now. */

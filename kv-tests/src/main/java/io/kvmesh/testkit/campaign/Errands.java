@@ -38,6 +38,14 @@ import java.util.stream.Collectors;
  * always well, nearly all calls must succeed, and the large maps must be whole through every member afterwards.
  */
 final class Errands {
+    private static final String CALLS_SUCCEED = "CallsSucceedWithAMajority";
+    private static final String MAPS_ARE_WHOLE = "MapsAreWhole";
+    private static final String MEMBERS_GET_WELL = "MembersGetWell";
+
+    /** The checkers that judge every run of this scenario. */
+    static final List<String> CHECKERS =
+            List.of(CALLS_SUCCEED, MAPS_ARE_WHOLE, MEMBERS_GET_WELL, EndStates.SPREAD_CHECKER);
+
     static final int RACKS = 3;
 
     private static final int ERRANDS = 3;
@@ -116,7 +124,7 @@ final class Errands {
                 .toList();
         check(
                 failed.size() <= 1 + FAILED_SHARE_MAX * calls.operations().size(),
-                "CallsSucceedWithAMajority",
+                CALLS_SUCCEED,
                 failed.size() + " of " + calls.operations().size() + " calls failed, such as "
                         + failed.stream().findFirst().orElse(""));
         return violations;
@@ -416,7 +424,7 @@ final class Errands {
         for (SimMember member : cluster.running()) {
             expected.forEach((name, entries) -> check(
                     entries.equals(copyOf(map(member, name))),
-                    "MapsAreWhole",
+                    MAPS_ARE_WHOLE,
                     "map '" + name + "' differs through m" + member.index() + " after " + after));
         }
         long racks = replicasOf("first", 0).stream()
@@ -425,7 +433,7 @@ final class Errands {
                 .count();
         check(
                 racks == RACKS || cluster.running().size() < settings.members(),
-                "ReplicasAreSpread",
+                EndStates.SPREAD_CHECKER,
                 "the replicas of a key are on " + racks + " racks");
     }
 
@@ -433,7 +441,7 @@ final class Errands {
     private void checkOwnCopy(SimMember member) {
         expected.forEach((name, entries) -> {
             Map<Integer, String> own = copyOf(map(member, name).with(ConsistencyLevel.ONE));
-            check(entries.equals(own), "MapsAreWhole", "m" + member.index() + " itself has another map '" + name + "'");
+            check(entries.equals(own), MAPS_ARE_WHOLE, "m" + member.index() + " itself has another map '" + name + "'");
         });
     }
 
@@ -465,7 +473,7 @@ final class Errands {
                     .flatMap(member -> member.store().health().problems().stream())
                     .toList();
         } while (!problems.isEmpty() && cluster.loop().nowNanos() < endNanos);
-        check(problems.isEmpty(), "MembersGetWell", problems.toString());
+        check(problems.isEmpty(), MEMBERS_GET_WELL, problems.toString());
         cluster.awaitAllAlive();
         avoided.clear();
     }

@@ -7,6 +7,7 @@ import io.kvmesh.api.KvException;
 import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.SimMember;
 import io.kvmesh.testkit.history.History;
+import io.kvmesh.testkit.history.Judgement;
 import io.kvmesh.testkit.history.Operation;
 import io.kvmesh.testkit.history.OperationResult;
 import io.kvmesh.testkit.history.TaggedValue;
@@ -30,7 +31,8 @@ import java.util.stream.Collectors;
  * that it wrote last.
  */
 final class MissedWrites {
-    private static final String CHECKER = "HintsBringMissedWrites";
+    static final String CHECKER = "HintsBringMissedWrites";
+
     /** A pause between two tries to reach a target takes a minute at most. */
     private static final Duration REPLAY_LIMIT = Duration.ofMinutes(3);
 
@@ -65,15 +67,15 @@ final class MissedWrites {
     }
 
     /** Lets time pass until all hints are delivered, and compares what each replica has itself. */
-    List<Violation> find(History history, Map<String, List<Integer>> replicasOf, List<Nemesis.Departure> departures) {
+    Judgement find(History history, Map<String, List<Integer>> replicasOf, List<Nemesis.Departure> departures) {
         if (!isPossible()) {
-            return List.of();
+            return Judgement.NOT_RUN;
         }
         if (!cluster.loop().runUntil(() -> hints().stream().allMatch(MissedWrites::isEmpty), REPLAY_LIMIT)) {
-            return List.of(violation("hints are not replayed within " + REPLAY_LIMIT, hintTexts()));
+            return Judgement.ofRun(List.of(violation("hints are not replayed within " + REPLAY_LIMIT, hintTexts())));
         }
         if (hints().stream().anyMatch(info -> info.expired() + info.dropped() + info.refused() > 0)) {
-            return List.of();
+            return Judgement.NOT_RUN;
         }
         List<Violation> violations = new ArrayList<>();
         Set<String> uncertain = uncertainKeys(history, departures);
@@ -89,7 +91,10 @@ final class MissedWrites {
                 violations.add(violation("a replica of " + key + " did not get what it missed", lines));
             }
         });
-        return violations;
+        long judged = replicasOf.keySet().stream()
+                .filter(key -> !uncertain.contains(key))
+                .count();
+        return new Judgement(Math.toIntExact(judged), 0, violations);
     }
 
     private static boolean isEmpty(HintsInfo info) {

@@ -24,7 +24,8 @@ import java.util.concurrent.CompletableFuture;
  * Confined to the simulation's thread.
  */
 final class Repairs {
-    private static final String CHECKER = "RepairMakesReplicasEqual";
+    static final String CHECKER = "RepairMakesReplicasEqual";
+
     private static final double THINKING_MEANS_MAX = 5;
     /** A repair of a damaged table, for which another one waits, may pause for a minute. */
     private static final Duration LIMIT = Duration.ofMinutes(3);

@@ -1,11 +1,16 @@
 package io.kvmesh.testkit.campaign;
 
+import io.kvmesh.testkit.history.Judgement;
 import io.kvmesh.testkit.history.Violation;
+import java.util.Collections;
 import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
 
 /**
  * What became of one seed. Immutable.
  *
+ * @param judgements by the name of the checker; a checker that did not run may be missing
  * @param faults how many faults took effect
  * @param timeline the last events, a line each
  */
@@ -15,6 +20,7 @@ record SeedResult(
         RunSettings settings,
         FaultPlan plan,
         List<Violation> violations,
+        Map<String, Judgement> judgements,
         long events,
         long virtualNanos,
         int faults,
@@ -23,6 +29,7 @@ record SeedResult(
         List<String> timeline) {
     SeedResult {
         violations = List.copyOf(violations);
+        judgements = Collections.unmodifiableMap(new TreeMap<>(judgements));
         timeline = List.copyOf(timeline);
     }
 

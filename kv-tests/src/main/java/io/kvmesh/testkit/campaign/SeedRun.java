@@ -12,7 +12,9 @@ import io.kvmesh.testkit.SimulationFailure;
 import io.kvmesh.testkit.history.Checker;
 import io.kvmesh.testkit.history.EndState;
 import io.kvmesh.testkit.history.Evidence;
+import io.kvmesh.testkit.history.Judgement;
 import io.kvmesh.testkit.history.KeysAreLinearizable;
+import io.kvmesh.testkit.history.NothingIsDamaged;
 import io.kvmesh.testkit.history.Violation;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -20,6 +22,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
@@ -60,10 +63,12 @@ final class SeedRun {
     private final RandomSource random;
     private final ErrorLog errorLog;
     private final Shifts.@Nullable Crew crew;
-    private final List<Violation> brokenPromises = new ArrayList<>();
+    private final List<Violation> violations = new ArrayList<>();
+    private final Map<String, Judgement> judgements = new TreeMap<>();
     private final Set<Integer> newcomers = new TreeSet<>();
     private final Set<Integer> avoided = new TreeSet<>();
     private boolean filledDisk;
+    private boolean isDamageExplained;
     private @Nullable Callers callers;
     private @Nullable Nemesis nemesis;
 
@@ -139,17 +144,17 @@ final class SeedRun {
 
     private SeedResult run() {
         errorLog.begin(this::isOfDeadProcess, scenario.equals(Scenario.CALM) ? Level.WARN : Level.ERROR);
-        List<Violation> violations = new ArrayList<>();
         try {
             Evidence evidence = play();
-            violations.addAll(brokenPromises);
             for (Checker checker : Checker.all()) {
-                violations.addAll(checker.check(evidence));
+                boolean isExcused = checker instanceof NothingIsDamaged && isDamageExplained;
+                add(checker.name(), isExcused ? Judgement.NOT_RUN : checker.judge(evidence));
             }
             if (!evidence.losses().isAny()
                     && !evidence.losses().wasSplit()
                     && settings.levels().stream().allMatch(ConsistencyLevel::isMajority)) {
-                violations.addAll(new KeysAreLinearizable().check(evidence));
+                Checker linearizable = new KeysAreLinearizable();
+                add(linearizable.name(), linearizable.judge(evidence));
             }
         } catch (SimulationFailure | MemberCrashedError | RuntimeException failure) {
             String text = failure.getMessage() == null ? failure.toString() : failure.getMessage();
@@ -158,10 +163,17 @@ final class SeedRun {
                     failure.getClass().getSimpleName(), first, cluster.loop().nowNanos(), stack(failure)));
             errorLog.takeErrors();
         }
-        SeedResult result = result(violations);
+        SeedResult result = result();
         // Jobs that wait would keep their threads.
         cluster.close();
         return result;
+    }
+
+    private void add(String checker, Judgement judgement) {
+        if (!judgement.equals(Judgement.NOT_RUN)) {
+            judgements.put(checker, judgement);
+        }
+        violations.addAll(judgement.violations());
     }
 
     /** Whether the code that runs now is of a member that has crashed. */
@@ -173,13 +185,14 @@ final class SeedRun {
         return member >= 0 && !cluster.member(member).isAlive();
     }
 
-    private SeedResult result(List<Violation> violations) {
+    private SeedResult result() {
         return new SeedResult(
                 seed,
                 scenario,
                 settings,
                 plan,
                 violations,
+                judgements,
                 cluster.loop().executedEvents(),
                 cluster.loop().nowNanos(),
                 nemesis == null ? 0 : nemesis.applied(),
@@ -211,10 +224,11 @@ final class SeedRun {
         repairs.start();
         if (hasErrands()) {
             Errands errands = new Errands(cluster, settings, avoided, random.split());
-            brokenPromises.addAll(errands.run(load.history()));
+            violations.addAll(errands.run(load.history()));
+            Errands.CHECKERS.forEach(checker -> add(checker, Judgement.ofRun(List.of())));
             filledDisk = errands.hasFilledDisk();
         } else if (crew != null) {
-            brokenPromises.addAll(new Shifts(cluster, crew, faults.losses(), random.split()).run());
+            add(Shifts.CHECKER, Judgement.ofRun(new Shifts(cluster, crew, faults.losses(), random.split()).run()));
         } else {
             faults.rage();
         }
@@ -237,10 +251,12 @@ final class SeedRun {
             awaitRepair(faults, load, keys);
         }
         if (!hasErrands() && crew == null) {
-            brokenPromises.addAll(hints.find(load.history(), EndStates.replicasOf(cluster, keys), faults.departures()));
+            add(
+                    MissedWrites.CHECKER,
+                    hints.find(load.history(), EndStates.replicasOf(cluster, keys), faults.departures()));
         }
         if (settings.upkeep().repairs()) {
-            brokenPromises.addAll(repairs.finish(load, keys));
+            add(Repairs.CHECKER, Judgement.ofRun(repairs.finish(load, keys)));
         }
         return conclude(load, faults, changes, keys);
     }
@@ -251,7 +267,7 @@ final class SeedRun {
         readAll(load, keys, ConsistencyLevel.QUORUM);
         readAll(load, keys, ConsistencyLevel.QUORUM);
         if (!plan.changesRing() && !faults.losses().isAny()) {
-            brokenPromises.addAll(EndStates.imbalance(cluster, settings));
+            add(EndStates.SPREAD_CHECKER, EndStates.imbalance(cluster, settings));
         }
         long finalSinceNanos = cluster.loop().nowNanos();
         boolean whole = !faults.losses().isBeyondPower();
@@ -261,7 +277,7 @@ final class SeedRun {
                 && plan.hasOnly(Scenario.VOTES.kinds())
                 && faults.losses().areApart(CATCH_UP_LIMIT.toNanos());
         if (!faults.losses().isAny() || isRestored || scenario.races()) {
-            brokenPromises.addAll(changes.judge(faults.clockSpreadNanos()));
+            add(AtomicCallers.CHECKER, changes.judge(faults.clockSpreadNanos()));
         }
         EndState end = end(faults, keys, whole);
         return new Evidence(
@@ -311,8 +327,8 @@ final class SeedRun {
         long atNanos = cluster.loop().nowNanos();
         Map<Integer, String> rings = EndStates.rings(cluster, keys);
         Map<String, List<Integer>> replicas = EndStates.replicasOf(cluster, keys);
-        boolean explained = faults.hurtTables() || !whole || plan.has(FaultKind.FLIPS_ON_READ);
-        List<String> damages = explained ? List.of() : EndStates.damages(cluster);
+        isDamageExplained = faults.hurtTables() || !whole || plan.has(FaultKind.FLIPS_ON_READ);
+        List<String> damages = isDamageExplained ? List.of() : EndStates.damages(cluster);
         cluster.stop();
         Map<String, Map<Integer, String>> cells = whole ? EndStates.cells(cluster, replicas, settings) : Map.of();
         List<String> errors = errorLog.takeErrors();

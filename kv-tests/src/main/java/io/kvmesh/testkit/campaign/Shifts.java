@@ -25,6 +25,8 @@ import java.util.concurrent.atomic.AtomicBoolean;
  * <em>split</em> only where one is allowed: two members without a witness have both gone on alone behind a cut.
  */
 final class Shifts {
+    static final String CHECKER = "SmallRingsGoOn";
+
     private static final int STEPS = 14;
     private static final Duration LOOK = Duration.ofMillis(100);
     private static final Duration WELL_LIMIT = Duration.ofMinutes(2);
@@ -298,8 +300,7 @@ final class Shifts {
 
     private void check(boolean holds, String otherwise) {
         if (!holds) {
-            violations.add(
-                    new Violation("SmallRingsGoOn", otherwise, cluster.loop().nowNanos(), List.of()));
+            violations.add(new Violation(CHECKER, otherwise, cluster.loop().nowNanos(), List.of()));
         }
     }
 }

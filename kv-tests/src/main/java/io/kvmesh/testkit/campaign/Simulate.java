@@ -39,7 +39,7 @@ public final class Simulate {
                 return replay(options, errorLog, out);
             }
             out.println("from seed " + options.from() + " on, " + options.threads() + " at once");
-            return new Campaign(options, errorLog, out).run() == 0 ? 0 : EXIT_VIOLATION;
+            return new Campaign(options, errorLog, out).run() ? 0 : EXIT_VIOLATION;
         }
     }
 
@@ -59,9 +59,11 @@ public final class Simulate {
                 shrink(result, options, errorLog, out);
             }
         }
+        CheckerCounts counts = new CheckerCounts();
+        counts.add(result.judgements());
         out.println("RESULT seed=" + seed + " operations=" + result.operations() + " faults=" + result.faults()
                 + " events=" + result.events() + " violations="
-                + result.violations().size());
+                + result.violations().size() + " " + counts);
         return result.isGood() ? 0 : EXIT_VIOLATION;
     }
 

@@ -5,6 +5,11 @@ import java.util.List;
 /** After all faults are over and the members see each other, no call fails. Stateless. */
 public final class CallsSucceedWhenAllIsWell implements Checker {
     @Override
+    public Judgement judge(Evidence evidence) {
+        return evidence.losses().isBeyondPower() ? Judgement.NOT_RUN : Judgement.ofRun(check(evidence));
+    }
+
+    @Override
     public List<Violation> check(Evidence evidence) {
         if (evidence.losses().isBeyondPower()) {
             // A lost member is missed until it is replaced, and damaged data is not read.

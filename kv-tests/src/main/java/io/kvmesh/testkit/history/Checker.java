@@ -24,6 +24,11 @@ public interface Checker {
     /** Every broken promise that the evidence shows, or as many of them as are worth reading. */
     List<Violation> check(Evidence evidence);
 
+    /** The violations, with the number of cases that the evidence allowed this checker to judge. */
+    default Judgement judge(Evidence evidence) {
+        return Judgement.ofRun(check(evidence));
+    }
+
     default String name() {
         return getClass().getSimpleName();
     }

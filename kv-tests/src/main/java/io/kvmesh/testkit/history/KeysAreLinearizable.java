@@ -3,6 +3,7 @@ package io.kvmesh.testkit.history;
 import io.kvmesh.testkit.history.EntryCall.Observation;
 import io.kvmesh.testkit.history.Linearization.Verdict;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -33,15 +34,23 @@ public final class KeysAreLinearizable implements Checker {
 
     @Override
     public List<Violation> check(Evidence evidence) {
+        return judge(evidence).violations();
+    }
+
+    @Override
+    public Judgement judge(Evidence evidence) {
         List<Violation> violations = new ArrayList<>();
+        List<Verdict> verdicts = new ArrayList<>();
         evidence.history().byKey().forEach((key, operations) -> {
             Linearization<EntryCall> found =
                     LinearizabilitySearch.run(new EntryModel(), callsOf(operations), statesMax);
+            verdicts.add(found.verdict());
             if (found.verdict() != Verdict.LINEARIZABLE) {
                 violations.add(new Violation(name(), message(key, found), whenSeen(found), found.lines()));
             }
         });
-        return violations;
+        int undecided = Collections.frequency(verdicts, Verdict.UNDECIDED);
+        return new Judgement(verdicts.size() - undecided, undecided, violations);
     }
 
     private static String message(String key, Linearization<EntryCall> found) {

@@ -7,6 +7,11 @@ import java.util.TreeSet;
 /** After healing and repair all replicas of a key hold the same cell: version, value or tombstone. Stateless. */
 public final class ReplicasAreEqual implements Checker {
     @Override
+    public Judgement judge(Evidence evidence) {
+        return new Judgement(evidence.end().cells().size(), 0, check(evidence));
+    }
+
+    @Override
     public List<Violation> check(Evidence evidence) {
         List<Violation> violations = new ArrayList<>();
         evidence.end().cells().forEach((key, byMember) -> {

@@ -27,7 +27,10 @@ class SimulateTest {
     void noSeedBreaksAPromise() throws InterruptedException {
         int status = simulate("--from", String.valueOf(Effort.seed()), "--seeds", String.valueOf(SEEDS));
         assertThat(status).as(out.toString(UTF_8)).isZero();
-        assertThat(out.toString(UTF_8)).contains("RESULT seeds=" + SEEDS + " ").contains(" violations=0 ");
+        assertThat(out.toString(UTF_8))
+                .contains("RESULT seeds=" + SEEDS + " ")
+                .contains(" violations=0 ")
+                .contains(" EveryCallEnds(judged=" + SEEDS + ",undecided=0,not_run=0)");
     }
 
     @Test
