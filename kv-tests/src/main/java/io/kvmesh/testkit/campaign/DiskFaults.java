@@ -8,6 +8,7 @@ import io.kvmesh.testkit.IoFaultRates;
 import io.kvmesh.testkit.IoFaults;
 import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.SimMember;
+import io.kvmesh.testkit.campaign.InjectedFaults.Symptom;
 import io.kvmesh.testkit.history.DiskLosses;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -41,7 +42,7 @@ final class DiskFaults {
     private final DiskLosses losses;
     private final RandomSource random;
     private final List<Fault> active = new ArrayList<>();
-    private boolean hurt;
+    private final InjectedFaults injected = new InjectedFaults();
     private final Set<Integer> damaged = new HashSet<>();
     /** The member whose tables are damaged; -1 if there is none. */
     private int tablesHurtOf = -1;
@@ -68,9 +69,8 @@ final class DiskFaults {
         }
     }
 
-    /** Whether any fault of a disk took effect. */
-    boolean hurt() {
-        return hurt;
+    InjectedFaults injected() {
+        return injected;
     }
 
     boolean isDamaged(SimMember member) {
@@ -88,10 +88,17 @@ final class DiskFaults {
     }
 
     boolean begin(Fault fault, SimMember member) {
+        switch (fault.kind()) {
+            case FULL_DISK -> injected.add(member, Symptom.FULL);
+            case READ_ERRORS, WRITE_ERRORS, SYNC_ERRORS -> injected.add(member, Symptom.IO_ERROR);
+            case FLIPS_AT_REST, FLIPS_ON_READ, FLIPS_IN_TABLES -> injected.add(member, Symptom.CORRUPTION);
+            default -> {
+                // A slow disk is no reason for an error.
+            }
+        }
         if (fault.kind() == FaultKind.FLIPS_IN_TABLES) {
             return flipInTables(member, (int) fault.amount());
         }
-        hurt = true;
         if (fault.kind() == FaultKind.FLIPS_AT_REST) {
             return flipAnywhere(member, (int) fault.amount());
         }
@@ -198,7 +205,6 @@ final class DiskFaults {
         boolean ends = random.chance(TABLE_ENDS_SHARE);
         boolean hit = flip(member, tables, bytes, ends ? TABLE_END_BYTES : Long.MAX_VALUE);
         if (hit) {
-            hurt = true;
             tablesHurtOf = member.index();
             losses.damagedTables(member.index(), cluster.loop().nowNanos());
         }

@@ -69,6 +69,7 @@ final class Errands {
     private final SimCluster cluster;
     private final RunSettings settings;
     private final Set<Integer> avoided;
+    private final InjectedFaults injected;
     private final RandomSource random;
 
     /** What each large map must hold. */
@@ -76,7 +77,6 @@ final class Errands {
 
     private final List<Violation> violations = new ArrayList<>();
     private int fillings;
-    private boolean filledDisk;
 
     private enum Errand {
         OUTAGE,
@@ -93,16 +93,17 @@ final class Errands {
     }
 
     /** @param avoided the members that callers leave alone; told by this */
-    Errands(SimCluster cluster, RunSettings settings, Set<Integer> avoided, RandomSource random) {
+    Errands(
+            SimCluster cluster,
+            RunSettings settings,
+            Set<Integer> avoided,
+            InjectedFaults injected,
+            RandomSource random) {
+        this.injected = injected;
         this.cluster = cluster;
         this.settings = settings;
         this.avoided = avoided;
         this.random = random;
-    }
-
-    /** Whether a member had a reason to log an error. */
-    boolean hasFilledDisk() {
-        return filledDisk;
     }
 
     /** Runs some errands, and returns the promises that were broken. */
@@ -169,7 +170,7 @@ final class Errands {
     /** Takes {@link Admin#isSafe} at its word, while one member's disk is full for a while. */
     private void restartWhoIsSafe(SimMember full, SimMember writer) {
         avoid(List.of(full));
-        filledDisk = true;
+        injected.add(full, InjectedFaults.Symptom.FULL);
         full.disk().limitBytes(full.disk().usedBytes());
         fill(writer, "first");
         cluster.loop().after(OUTAGE_MAX, cluster::endFaults);

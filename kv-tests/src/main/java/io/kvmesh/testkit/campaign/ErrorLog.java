@@ -10,8 +10,8 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.ILoggerFactory;
 import org.slf4j.LoggerFactory;
@@ -36,10 +36,9 @@ final class ErrorLog extends AppenderBase<ILoggingEvent> implements AutoCloseabl
     /**
      * What runs in a thread, and in those that it makes.
      *
-     * @param isOfDeadProcess whether the code that logs belongs to a process that has crashed: what that says on its
-     *     way out, nobody would see
+     * @param isExcused asked as an event is logged, so that excused errors do not use up {@link #ERRORS_MAX}
      */
-    private record Simulation(long thread, BooleanSupplier isOfDeadProcess, Level kept) {}
+    private record Simulation(long thread, Predicate<ILoggingEvent> isExcused, Level kept) {}
 
     private ErrorLog(Logger root) {
         this.root = root;
@@ -79,9 +78,9 @@ final class ErrorLog extends AppenderBase<ILoggingEvent> implements AutoCloseabl
     }
 
     /** A simulation begins in this thread, in which what is logged at a level or above counts as an error. */
-    void begin(BooleanSupplier isOfDeadProcess, Level kept) {
+    void begin(Predicate<ILoggingEvent> isExcused, Level kept) {
         takeErrors();
-        SIMULATION.set(new Simulation(Thread.currentThread().getId(), isOfDeadProcess, kept));
+        SIMULATION.set(new Simulation(Thread.currentThread().getId(), isExcused, kept));
     }
 
     /** The errors of the simulation in this thread since the last call. */
@@ -100,7 +99,7 @@ final class ErrorLog extends AppenderBase<ILoggingEvent> implements AutoCloseabl
         if (!event.getLevel().isGreaterOrEqual(known == null ? Level.ERROR : known.kept())) {
             return;
         }
-        if (known != null && known.isOfDeadProcess().getAsBoolean()) {
+        if (known != null && known.isExcused().test(event)) {
             return;
         }
         long thread = known == null ? Thread.currentThread().getId() : known.thread();

@@ -116,9 +116,8 @@ final class Nemesis {
         return cluster.members().stream().anyMatch(disks::hasHurtTables);
     }
 
-    /** Whether disks failed, so that members had something to complain about. */
-    boolean hurtDisks() {
-        return disks.hurt();
+    InjectedFaults injected() {
+        return disks.injected();
     }
 
     /** How far apart the clocks of two members ever were. */

@@ -1,6 +1,7 @@
 package io.kvmesh.testkit.campaign;
 
 import ch.qos.logback.classic.Level;
+import ch.qos.logback.classic.spi.ILoggingEvent;
 import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.RingInfo;
@@ -67,7 +68,6 @@ final class SeedRun {
     private final Map<String, Judgement> judgements = new TreeMap<>();
     private final Set<Integer> newcomers = new TreeSet<>();
     private final Set<Integer> avoided = new TreeSet<>();
-    private boolean filledDisk;
     private boolean isDamageExplained;
     private @Nullable Callers callers;
     private @Nullable Nemesis nemesis;
@@ -143,7 +143,7 @@ final class SeedRun {
     }
 
     private SeedResult run() {
-        errorLog.begin(this::isOfDeadProcess, scenario.equals(Scenario.CALM) ? Level.WARN : Level.ERROR);
+        errorLog.begin(this::isExcused, scenario.equals(Scenario.CALM) ? Level.WARN : Level.ERROR);
         try {
             Evidence evidence = play();
             for (Checker checker : Checker.all()) {
@@ -176,13 +176,14 @@ final class SeedRun {
         violations.addAll(judgement.violations());
     }
 
-    /** Whether the code that runs now is of a member that has crashed. */
-    private boolean isOfDeadProcess() {
+    /** What a crashed process logs on its way out is excused too: a real one would be gone by then. */
+    private boolean isExcused(ILoggingEvent event) {
         int member = cluster.loop().memberNow();
         if (member < 0 && nemesis != null) {
             member = nemesis.stopping();
         }
-        return member >= 0 && !cluster.member(member).isAlive();
+        return (member >= 0 && !cluster.member(member).isAlive())
+                || (nemesis != null && nemesis.injected().explain(event, member));
     }
 
     private SeedResult result() {
@@ -223,10 +224,9 @@ final class SeedRun {
         changes.start();
         repairs.start();
         if (hasErrands()) {
-            Errands errands = new Errands(cluster, settings, avoided, random.split());
+            Errands errands = new Errands(cluster, settings, avoided, faults.injected(), random.split());
             violations.addAll(errands.run(load.history()));
             Errands.CHECKERS.forEach(checker -> add(checker, Judgement.ofRun(List.of())));
-            filledDisk = errands.hasFilledDisk();
         } else if (crew != null) {
             add(Shifts.CHECKER, Judgement.ofRun(new Shifts(cluster, crew, faults.losses(), random.split()).run()));
         } else {
@@ -332,15 +332,7 @@ final class SeedRun {
         cluster.stop();
         Map<String, Map<Integer, String>> cells = whole ? EndStates.cells(cluster, replicas, settings) : Map.of();
         List<String> errors = errorLog.takeErrors();
-        boolean excused = faults.hurtDisks() || filledDisk;
-        return new EndState(
-                atNanos,
-                rings,
-                cells,
-                excused ? List.of() : errors,
-                cluster.loop().failures(),
-                leaks,
-                damages);
+        return new EndState(atNanos, rings, cells, errors, cluster.loop().failures(), leaks, damages);
     }
 
     private static List<String> stack(Throwable failure) {

@@ -1,0 +1,43 @@
+package io.kvmesh.testkit.campaign;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import ch.qos.logback.classic.spi.LoggingEvent;
+import ch.qos.logback.classic.spi.ThrowableProxy;
+import io.kvmesh.testkit.IoFaults;
+import io.kvmesh.testkit.SimCluster;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import org.junit.jupiter.api.Test;
+
+class InjectedFaultsTest {
+    private final InjectedFaults injected = new InjectedFaults();
+
+    @Test
+    void onlyTheFaultOfTheLoggingMemberExplainsAnError() {
+        try (SimCluster cluster = SimCluster.of(2).seed(1)) {
+            injected.add(cluster.member(1), InjectedFaults.Symptom.FULL);
+            String file = cluster.member(1).directory() + "/log: ";
+            String otherFile = cluster.member(0).directory() + "/log: ";
+            IOException full = new IOException(file + IoFaults.DISK_FULL);
+
+            assertThat(explains(1, full)).isTrue();
+            assertThat(explains(1, new UncheckedIOException("flush", full))).isTrue();
+            assertThat(explains(-1, full)).isTrue();
+
+            assertThat(explains(0, full)).isFalse();
+            assertThat(explains(-1, new IOException(otherFile + IoFaults.DISK_FULL)))
+                    .isFalse();
+            assertThat(explains(1, new IOException(file + IoFaults.DISK_BROKEN)))
+                    .isFalse();
+            assertThat(explains(1, new IllegalStateException("a bug"))).isFalse();
+            assertThat(injected.explain(new LoggingEvent(), 1)).isFalse();
+        }
+    }
+
+    private boolean explains(int member, Throwable thrown) {
+        LoggingEvent event = new LoggingEvent();
+        event.setThrowableProxy(new ThrowableProxy(thrown));
+        return injected.explain(event, member);
+    }
+}
