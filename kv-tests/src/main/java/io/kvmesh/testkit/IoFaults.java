@@ -27,6 +27,7 @@ public final class IoFaults {
     private IoFaultRates rates = IoFaultRates.NONE;
     private @Nullable CrashKind crashKind;
     private long crashingCall;
+    private long syncsEndByNanos = Long.MAX_VALUE;
     private @Nullable Hook hook;
 
     IoFaults(RandomSource random) {
@@ -83,6 +84,17 @@ public final class IoFaults {
         crashKind = kind;
     }
 
+    /**
+     * Cuts the power during the first sync that would end after this time of the {@link SimLoop}. That sync does not
+     * take effect, and the code that waits for it does not go on. A call of the node store or hint store is a sync too.
+     *
+     * <p>Call this ahead of a planned {@link SimMember#losePower()}. The simulation runs a task to its end in one step,
+     * so a cut that was not announced comes after all syncs that have begun.
+     */
+    public void losePowerInSyncEndingAfter(long loopNanos) {
+        syncsEndByNanos = loopNanos;
+    }
+
     /** Makes calls go wrong by chance, besides those that are chosen, until told otherwise. */
     public void use(IoFaultRates newRates) {
         rates = newRates;
@@ -92,6 +104,7 @@ public final class IoFaults {
     public void clear() {
         hook = null;
         crashKind = null;
+        syncsEndByNanos = Long.MAX_VALUE;
         rates = IoFaultRates.NONE;
     }
 
@@ -120,6 +133,17 @@ public final class IoFaults {
         }
         failIf(drawn(rates.failure(operation)), call, rates.message());
         return null;
+    }
+
+    /** Whether the power fails before a call that would end at this time has ended. It does so once. */
+    boolean cutsShort(IoOperation operation, long endNanos) {
+        boolean syncs =
+                operation.isSync() || operation == IoOperation.NODE_STORE || operation == IoOperation.HINT_STORE;
+        if (!syncs || endNanos <= syncsEndByNanos) {
+            return false;
+        }
+        syncsEndByNanos = Long.MAX_VALUE;
+        return true;
     }
 
     /** Flips a bit of what was read, if it is meant to. */

@@ -27,6 +27,9 @@ final class SimIo {
         /** Lets the running code spend time with a call. */
         void spend(long nanos);
 
+        /** The time that the running code has reached. */
+        long nowNanos();
+
         /** Ends the process, in the middle of a call; what the disk keeps is settled after that. */
         void crash(CrashKind kind);
     }
@@ -38,6 +41,11 @@ final class SimIo {
 
         @Override
         public void spend(long nanos) {}
+
+        @Override
+        public long nowNanos() {
+            return 0;
+        }
 
         @Override
         public void crash(CrashKind kind) {}
@@ -80,6 +88,10 @@ final class SimIo {
      */
     <T> T call(long mount, IoOperation operation, Path path, long bytes, Work<T> work) throws IOException {
         CrashKind crash = begin(mount, operation, path, bytes);
+        if (faults.cutsShort(operation, owner.nowNanos())) {
+            end(CrashKind.POWER_LOSS);
+            throw crashed(operation, path);
+        }
         if (crash == null) {
             return work.run();
         }

@@ -279,6 +279,11 @@ public final class SimMember {
         }
 
         @Override
+        public long nowNanos() {
+            return loop.nowNanos();
+        }
+
+        @Override
         public void crash(CrashKind kind) {
             endProcess("crashed in a call of its disk: " + kind);
             // Its threads may stand in that very call, so they are ended when the running code has come to its end.

@@ -11,9 +11,12 @@ import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.RandomSource;
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
+import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
@@ -91,6 +94,33 @@ class DiskSpeedTest {
         cluster.runFor(Duration.ofSeconds(1));
         assertThat(times.subList(0, 2)).containsExactly(SYNC_NANOS, 2 * SYNC_NANOS);
         assertThat(times.get(2)).isBetween(2 * SYNC_NANOS + MILLI.toNanos(), 2 * SYNC_NANOS + 2 * MILLI.toNanos());
+    }
+
+    @Test
+    void aSyncThatTheLossOfPowerCutsShortDoesNotTakeEffect() throws IOException {
+        Set<Long> sizes = new TreeSet<>();
+        for (int seed = 0; seed < 20; seed++) {
+            try (SimCluster cut = SimCluster.of(1).seed(seed)) {
+                SimMember only = cut.member(0);
+                Environment environment = only.startProcess();
+                Path path = only.directory().resolve("file");
+                AppendFile file = environment.files().create(path);
+                environment.files().syncDirectory(only.directory());
+                only.disk().use(SLOW_SYNCS);
+                only.disk().faults().losePowerInSyncEndingAfter(SYNC_NANOS * 3 / 2);
+
+                file.append(new byte[1], 0, 1);
+                file.sync();
+                file.append(new byte[1], 0, 1);
+                assertThatThrownBy(file::sync).isInstanceOf(MemberCrashedError.class);
+
+                assertThat(only.isAlive()).isFalse();
+                sizes.add(only.disk().fileSizesBytes().get(path));
+            }
+        }
+        assertThat(sizes)
+                .as("the first byte always survives, the second by chance")
+                .containsExactly(1L, 2L);
     }
 
     @Test

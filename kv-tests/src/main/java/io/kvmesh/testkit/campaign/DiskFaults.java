@@ -66,6 +66,7 @@ final class DiskFaults {
                 }
                 idles(member);
             });
+            apply(member);
         }
     }
 

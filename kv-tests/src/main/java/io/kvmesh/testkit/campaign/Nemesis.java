@@ -32,6 +32,9 @@ final class Nemesis {
     /** How often it does that when all faults are over. */
     private static final int NEWCOMER_TRIES_MAX = 24;
 
+    /** Syncs are short, so few cuts would hit one. Before every other cut the syncs hang for this long. */
+    private static final Duration STALL_BEFORE_CUT = Duration.ofMillis(300);
+
     private final SimCluster cluster;
     private final RunSettings settings;
     private final NetworkFaults network;
@@ -51,6 +54,9 @@ final class Nemesis {
     private final Set<Integer> newcomers;
 
     private final List<Departure> departures = new ArrayList<>();
+
+    /** The losses of power that are still to come. */
+    private final List<Fault> cuts = new ArrayList<>();
 
     private int lastChore;
     private int applied;
@@ -82,6 +88,22 @@ final class Nemesis {
         for (Fault fault : plan.faults()) {
             at(originNanos + fault.atNanos(), () -> begin(fault));
             at(originNanos + fault.untilNanos(), () -> end(fault));
+            if (fault.kind() == FaultKind.POWER_LOSS || fault.kind() == FaultKind.POWER_LOSS_OF_ALL) {
+                cuts.add(fault);
+            }
+        }
+    }
+
+    /** Tells each disk of its next loss of power, so that a sync which ends later does not take effect. */
+    private void announceCuts() {
+        for (SimMember member : cluster.members()) {
+            long nextNanos = cuts.stream()
+                    .filter(cut -> cut.kind() == FaultKind.POWER_LOSS_OF_ALL || cut.member() == member.index())
+                    .mapToLong(cut ->
+                            originNanos + cut.atNanos() - (cut.number() % 2 == 0 ? 0 : STALL_BEFORE_CUT.toNanos()))
+                    .min()
+                    .orElse(Long.MAX_VALUE);
+            member.disk().faults().losePowerInSyncEndingAfter(nextNanos);
         }
     }
 
@@ -132,6 +154,7 @@ final class Nemesis {
 
     /** Lets all faults happen whose time comes within the time of the settings. */
     void rage() {
+        announceCuts();
         long endNanos = originNanos + settings.faultTime().toNanos();
         while (true) {
             Chore next = chores.peek();
@@ -221,6 +244,9 @@ final class Nemesis {
         };
         if (effective) {
             applied++;
+        }
+        if (cuts.remove(fault)) {
+            announceCuts();
         }
     }
 
