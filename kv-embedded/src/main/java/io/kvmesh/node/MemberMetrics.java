@@ -249,7 +249,14 @@ record MemberMetrics(
                 .add((double) frames.framesReceived(), "event", "received")
                 .add((double) frames.droppedLate(), "event", "late")
                 .add((double) frames.droppedMalformed(), "event", "malformed")
-                .add((double) frames.refusedMessages(), "event", "refused");
+                .add((double) frames.refusedMessages(), "event", "refused")
+                .add((double) frames.droppedOnFullQueue(), "event", "queue_full")
+                .add((double) frames.droppedUnknown(), "event", "unknown")
+                .add((double) frames.droppedWithoutSession(), "event", "no_session");
+        to.counter("handshakes_rejected_total", "Handshakes that this member or its peer rejected.")
+                .add((double) frames.rejectedHellos());
+        to.counter("connections_malformed_total", "Connections that were closed for data other than frames.")
+                .add((double) frames.refusedUnits());
     }
 
     private static String label(Enum<?> constant) {

@@ -2,7 +2,7 @@ package io.kvmesh.transport;
 
 import java.util.concurrent.atomic.LongAdder;
 
-/** Counters of one messenger since its start. Safe for any thread. */
+/** Counters of one messenger and its transport since its start. Safe for any thread. */
 public final class MessengerMetrics {
     final LongAdder sent = new LongAdder();
     final LongAdder received = new LongAdder();
@@ -13,7 +13,11 @@ public final class MessengerMetrics {
     final LongAdder rejected = new LongAdder();
     final LongAdder refused = new LongAdder();
 
-    MessengerMetrics() {}
+    private final Transport transport;
+
+    MessengerMetrics(Transport transport) {
+        this.transport = transport;
+    }
 
     /** Frames handed to the transport. */
     public long framesSent() {
@@ -43,6 +47,16 @@ public final class MessengerMetrics {
     /** Frames of a peer, or of a generation of it, with which no session is agreed. */
     public long droppedWithoutSession() {
         return withoutSession.sum();
+    }
+
+    /** Frames that the transport dropped because the send queue to their peer was full. */
+    public long droppedOnFullQueue() {
+        return transport.droppedOnFullQueue();
+    }
+
+    /** Connections that the transport closed because they carried something other than frames. */
+    public long refusedUnits() {
+        return transport.refusedUnits();
     }
 
     /** Hellos that were refused, here or by the other side. */

@@ -61,7 +61,7 @@ public final class PeerMessenger implements Messenger, PeerSessions, AutoCloseab
     private final Scheduler scheduler;
     private final MessengerLimits limits;
     private final PeerSessions.Listener listener;
-    private final MessengerMetrics metrics = new MessengerMetrics();
+    private final MessengerMetrics metrics;
     private final LogThrottle malformedLog;
     private final LogThrottle failureLog;
 
@@ -90,6 +90,7 @@ public final class PeerMessenger implements Messenger, PeerSessions, AutoCloseab
             PeerSessions.Listener listener) {
         this.self = self;
         this.transport = transport;
+        metrics = new MessengerMetrics(transport);
         this.clock = clock;
         this.scheduler = scheduler;
         this.limits = limits;

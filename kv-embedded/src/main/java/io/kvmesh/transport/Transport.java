@@ -45,6 +45,16 @@ public interface Transport extends AutoCloseable {
     /** Host names that had no address when they were last looked up. */
     List<String> unknownHosts();
 
+    /** Frames that were dropped because the send queue to their peer was full; 0 for a transport without queues. */
+    default long droppedOnFullQueue() {
+        return 0;
+    }
+
+    /** Connections that were closed because they carried something other than frames; 0 without connections. */
+    default long refusedUnits() {
+        return 0;
+    }
+
     /** Closes the connections to all peers but these. */
     void retain(Collection<PeerId> live);
 

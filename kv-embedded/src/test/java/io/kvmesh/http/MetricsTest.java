@@ -11,6 +11,8 @@ import io.micrometer.core.instrument.Metrics;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
+import java.net.Socket;
+import java.net.URI;
 import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -20,6 +22,7 @@ import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import javax.management.MBeanServer;
 import javax.management.ObjectName;
 import org.junit.jupiter.api.Tag;
@@ -93,6 +96,29 @@ class MetricsTest {
                             admin.metrics().stream().map(Metric::name).toList()));
             assertThat(admin.metrics().stream().map(Metric::name)).containsAll(namesIn(RULES, "kvmesh_\\w+"));
         }
+    }
+
+    @Test
+    void theCountersOfTheTransportAreExported() throws IOException {
+        try (TestMesh mesh = new TestMesh(directory, 1)) {
+            Admin admin = mesh.stores.get(0).admin();
+            URI address = URI.create("tcp://" + admin.members().get(0).address());
+            try (Socket socket = new Socket(address.getHost(), address.getPort())) {
+                socket.getOutputStream()
+                        .write("GET / HTTP/1.1\r\nHost: the wrong port\r\n\r\n".getBytes(StandardCharsets.UTF_8));
+                await().until(() ->
+                        samples(admin, "kvmesh_connections_malformed_total").anyMatch(sample -> sample.value() == 1));
+            }
+            assertThat(samples(admin, "kvmesh_frames_total")
+                            .map(sample -> sample.labels().get("event")))
+                    .contains("queue_full", "unknown", "no_session");
+        }
+    }
+
+    private static Stream<Metric.Sample> samples(Admin admin, String name) {
+        return admin.metrics().stream()
+                .filter(metric -> metric.name().equals(name))
+                .flatMap(metric -> metric.samples().stream());
     }
 
     private static List<String> namesIn(Path file, String pattern) throws IOException {

@@ -289,13 +289,13 @@ public final class JGroupsTransport implements Transport {
         stack.tcp.retain(members, viewIds.incrementAndGet());
     }
 
-    /** Frames that were dropped because too many waited for their peer. */
+    @Override
     public long droppedOnFullQueue() {
         Running stack = running;
         return stack == null ? 0 : stack.tcp.queues().dropped();
     }
 
-    /** How often a connection was closed because something other than frames of members came in on it. */
+    @Override
     public long refusedUnits() {
         Running stack = running;
         return stack == null ? 0 : stack.tcp.refusedUnits();
