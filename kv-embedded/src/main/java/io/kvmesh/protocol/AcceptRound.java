@@ -27,7 +27,7 @@ final class AcceptRound {
     private final WriteEffects out;
 
     /** The replicas on which a newer cell counts as an acknowledgement: step 5. */
-    private final long supersedable;
+    private long supersedable;
 
     private long pending;
     private long deferred;
@@ -41,6 +41,9 @@ final class AcceptRound {
 
     private long keptByFallback;
     private long fallbackPossible;
+
+    /** The replicas for which no fallback has the cell, and none will. */
+    private long withoutFallback;
 
     /** The silent replicas for which fallbacks were asked. */
     private long givenUp;
@@ -151,12 +154,17 @@ final class AcceptRound {
                     onTakenElsewhere();
                 }
             }
-            case NO_FALLBACK -> fallbackPossible &= ~bit;
+            case NO_FALLBACK -> ruleOutFallback(bit);
             case FALLBACK_CLOCK_AHEAD -> {
-                fallbackPossible &= ~bit;
+                ruleOutFallback(bit);
                 onClockAhead();
             }
         }
+    }
+
+    private void ruleOutFallback(long replicas) {
+        fallbackPossible &= ~replicas;
+        withoutFallback |= replicas;
     }
 
     private void onClockAhead() {
@@ -191,8 +199,16 @@ final class AcceptRound {
     /** The coordinator's own replica will not get the cell, if that is still deferred. */
     void dropDeferred() {
         pending &= ~deferred;
-        fallbackPossible &= ~deferred;
+        ruleOutFallback(deferred);
         deferred = 0;
+    }
+
+    /**
+     * The batch goes on under a higher ballot. Late votes must no longer choose a blind write that was found invisible,
+     * since a chosen cell passes the promises on which that finding rests (I3).
+     */
+    void abandon() {
+        supersedable = isBlind() && !isChosen() ? 0 : supersedable;
     }
 
     /** Returns whether the round has waited long enough for a quorum since a replica rejected it. */
@@ -269,7 +285,12 @@ final class AcceptRound {
     /** Whether no replica has stored the cell or its table, and none will. Then no write-back can exist either. */
     boolean isNowhere() {
         long tables = request.table() == null ? 0 : superseded;
-        return (accepted | tables | indeterminate | keptByFallback | pending) == 0;
+        return (accepted | tables | indeterminate | keptByFallback | pending) == 0 && !mayBeOnFallback();
+    }
+
+    private boolean mayBeOnFallback() {
+        long missing = givenUp | (quorum.voters() & ~(superseded | preempted | unsure));
+        return hints == Hints.FALLBACKS_ASKED && (missing & ~withoutFallback) != 0;
     }
 
     /**
@@ -290,9 +311,9 @@ final class AcceptRound {
         return holdsFor(present) && quorum.isUnreadableWithout(never);
     }
 
-    /** Whether a majority has had this blind write, which is less than the level ALL needs. */
+    /** Whether this blind write is chosen, or a majority has had it, which is less than the level ALL needs. */
     boolean wasVisible() {
-        return quorum.hasMajorityIn(accepted);
+        return isChosen() || quorum.hasMajorityIn(accepted);
     }
 
     /** One of two replicas can come to serve alone, with a cell that the other one rejected. */

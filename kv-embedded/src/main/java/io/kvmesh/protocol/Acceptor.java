@@ -98,8 +98,8 @@ public final class Acceptor {
     }
 
     /**
-     * Step 2. If the vote is {@code ACCEPTED} or {@code SUPERSEDED}, the driver writes the cell and replies once that is
-     * durable. The engine keeps the newer cell, and the write makes sure that one is durable too.
+     * Step 2. If the vote is {@code ACCEPTED} or {@code SUPERSEDED}, the driver writes the cell and replies once
+     * that is durable. The engine keeps the newer cell, and the write makes sure that one is durable too.
      *
      * @param stored the version of the key's cell. If that is older than the request's, any older version not below it
      */
@@ -198,7 +198,12 @@ public final class Acceptor {
         STALLED
     }
 
-    /** Step 3: whether a copy of this version may be stored. The driver calls {@link #copied} if it stores it. */
+    /**
+     * Step 3: whether a copy of this version may be stored. The driver calls {@link #copied} if it stores it.
+     *
+     * <p>The copy passes the floor. That is safe if a majority has had the cell, or if it comes from the replica that
+     * this one replaces. Any other copy needs {@link #admitUnconfirmedCopy}.
+     */
     public Copy admitCopy(KeyOfMap key, Version version, long nowNanos) {
         KeyRecord record = records.find(key);
         if (record == null || !forbids(record, version)) {
@@ -214,17 +219,31 @@ public final class Acceptor {
         return verdict;
     }
 
+    /**
+     * As {@link #admitCopy}, for a cell that may not be chosen. Below the floor such a copy could complete a majority
+     * against a promise that was evicted, lost in a restart or inherited (I1), so the key needs a Paxos repair.
+     */
+    public Copy admitUnconfirmedCopy(KeyOfMap key, Version version, long nowNanos) {
+        Copy verdict = admitCopy(key, version, nowNanos);
+        return promiseOf(key, null).isNewerThan(version) ? Copy.STALLED : verdict;
+    }
+
     private static boolean forbids(KeyRecord record, Version version) {
         return record.promise.isNewerThan(version) && version.isNewerThan(record.stored);
     }
 
-    /** Notes a copy, which comes without its table. */
+    /**
+     * Notes a copy, which comes without its table. A new replica notes every cell of its sources, also one that it does
+     * not store because it has the same or a newer one: the source may have had a table up to that version (I2).
+     */
     public void copied(KeyOfMap key, Version version) {
         KeyRecord record = records.find(key);
         if (record == null) {
             forgottenMicros = raise(forgottenMicros, bucket(key), version.timestampMicros());
-        } else if (version.isNewerThan(record.stored)) {
-            record.table = AppliedTable.better(record.table, AppliedTable.lost(version));
+            return;
+        }
+        record.table = AppliedTable.better(record.table, AppliedTable.lost(version));
+        if (version.isNewerThan(record.stored)) {
             record.noteWrittenBack(version);
             record.stored = version;
             record.blockedCopy = false;

@@ -325,6 +325,7 @@ public final class CasMachine implements Machine {
         Request.Accept accept = new Request.Accept(Request.Kind.PROPOSAL, cell, table.proposedUnder(round.ballot()));
         // A quorum had nothing newer after the batch began, so every newer cell is concurrent with it (I4).
         AcceptRound votes = new AcceptRound(exchanges++, round, accept, -1L, out);
+        accepts.forEach(AcceptRound::abandon);
         accepts.add(votes);
         seen.add(round.ballot());
         if (tracked) {

@@ -63,7 +63,7 @@ final class KeyRecords {
         return nowNanos - retained.values().iterator().next().usedNanos > RETAINED_NANOS;
     }
 
-    private static Map.Entry<KeyOfMap, KeyRecord> removeEldest(LinkedHashMap<KeyOfMap, KeyRecord> records) {
+    private static Map.Entry<KeyOfMap, KeyRecord> removeEldest(Map<KeyOfMap, KeyRecord> records) {
         Iterator<Map.Entry<KeyOfMap, KeyRecord>> all = records.entrySet().iterator();
         Map.Entry<KeyOfMap, KeyRecord> eldest = all.next();
         Map.Entry<KeyOfMap, KeyRecord> copy = Map.entry(eldest.getKey(), eldest.getValue());
