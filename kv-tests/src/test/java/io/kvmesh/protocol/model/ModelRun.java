@@ -1,0 +1,184 @@
+package io.kvmesh.protocol.model;
+
+import io.kvmesh.model.NodeId;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One run of the model. The same scenario and seed give the same run.
+ *
+ * <ol>
+ *   <li>The seed draws the number of replicas, the faults, the mix of calls, and how closely they follow each other.
+ *   <li>Calls and faults begin at random times, and run until nothing is left to happen.
+ *   <li>The faults end. A read, an append and another read follow one another, and must return.
+ *   <li>{@link History} judges all calls.
+ * </ol>
+ */
+final class ModelRun {
+    private static final List<List<Call.Kind>> MIXES = List.of(
+            mix(2, 2, 2, 2), mix(3, 4, 0, 0), mix(3, 4, 1, 1), mix(1, 0, 0, 4), mix(2, 3, 3, 0), mix(0, 1, 1, 1));
+
+    private final Scenario scenario;
+    private final Dice dice;
+    private final Set<Scenario.Fault> faults;
+    private final int replicas;
+    private final RandomScheduler scheduler;
+    private final Cluster cluster;
+    private final Transfers transfers;
+    private final int calls;
+    private final long windowNanos;
+
+    ModelRun(Scenario scenario, long seed, @Nullable List<String> trace) {
+        this.scenario = scenario;
+        dice = new Dice(31 * seed + scenario.name().hashCode());
+        faults = scenario.draw(dice);
+        replicas = dice.oneIn(3) ? 3 : dice.between(scenario == Scenario.ONE_DOWN ? 3 : 2, 5);
+        scheduler = new RandomScheduler(dice, faults, scenario.mustAllReturn());
+        cluster = new Cluster(replicas, scheduler, trace);
+        transfers = new Transfers(cluster, dice, scheduler.unitNanos());
+        scheduler.sendHintsTo(transfers::deliverHint);
+        calls = dice.between(4, 16);
+        windowNanos = (calls * scheduler.unitNanos()) << dice.between(0, 4);
+        cluster.trace(() -> replicas + " replicas, faults " + faults);
+    }
+
+    private static List<Call.Kind> mix(int gets, int sets, int swaps, int appends) {
+        List<Call.Kind> kinds = new ArrayList<>();
+        for (int i = 0; i < 3; i++) {
+            kinds.addAll(Collections.nCopies(gets, Call.Kind.GET));
+            kinds.addAll(Collections.nCopies(sets, Call.Kind.SET));
+            kinds.addAll(Collections.nCopies(swaps, Call.Kind.SWAP));
+            kinds.addAll(Collections.nCopies(appends, Call.Kind.APPEND));
+        }
+        kinds.addAll(Collections.nCopies(appends, Call.Kind.APPEND_IF_EVEN));
+        kinds.addAll(Collections.nCopies(Math.max(swaps, appends), Call.Kind.PEEK));
+        return List.copyOf(kinds);
+    }
+
+    History history() {
+        return cluster.history;
+    }
+
+    List<Call> calls() {
+        return cluster.history.calls();
+    }
+
+    /** Throws if the run breaks a rule of {@link History}, or an invariant of the machines. */
+    void run() {
+        setUp();
+        List<Call.Kind> mix = dice.any(MIXES);
+        boolean usesAll = scenario != Scenario.ONE_DOWN && dice.oneIn(3);
+        atRandomTimes(calls, () -> call(dice.any(mix), usesAll));
+        for (Scenario.Fault fault : faults) {
+            atRandomTimes(dice.between(1, fault == Scenario.Fault.EVICTIONS ? 12 : 6), () -> inject(fault));
+        }
+        cluster.runUntilQuiet();
+        int racing = calls().size();
+        heal();
+        for (Call.Kind kind : List.of(Call.Kind.GET, Call.Kind.APPEND, Call.Kind.GET)) {
+            anyLiveMember().call(kind, Level.QUORUM);
+            cluster.runUntilQuiet();
+        }
+        cluster.history.checkLinearizable();
+        if (cluster.ring.epoch() == 1) {
+            cluster.history.checkOverlap(replicas);
+        }
+        for (Call call : calls().subList(scenario.mustAllReturn() ? 0 : racing, calls().size())) {
+            if (call.outcome != Call.Outcome.RETURNED) {
+                throw new AssertionError("no result without a fault: " + call);
+            }
+        }
+    }
+
+    private void setUp() {
+        boolean replicasSync = dice.oneIn(2);
+        for (Member member : cluster.members) {
+            member.replicasSync = replicasSync;
+            member.clockTrusted = !dice.oneIn(6);
+            if (faults.contains(Scenario.Fault.CLOCKS)) {
+                setClock(member);
+            }
+        }
+        if (scenario == Scenario.ONE_DOWN) {
+            Member down = cluster.member(dice.any(cluster.ring.replicas()));
+            down.crash();
+            cluster.members.forEach(member -> member.suspected.add(down.id));
+        }
+    }
+
+    private void atRandomTimes(int times, Runnable action) {
+        for (int i = 0; i < times; i++) {
+            cluster.after(dice.below(windowNanos), action);
+        }
+    }
+
+    private void call(Call.Kind kind, boolean usesAll) {
+        Level level = usesAll && dice.oneIn(3) ? Level.ALL : Level.QUORUM;
+        boolean mayBeWeak = kind == Call.Kind.SET || kind == Call.Kind.GET;
+        if (faults.contains(Scenario.Fault.WEAK_LEVELS) && mayBeWeak && dice.oneIn(3)) {
+            level = replicas >= 4 && !dice.oneIn(3) ? Level.TWO : Level.ONE;
+            level = kind == Call.Kind.SET && dice.oneIn(6) ? Level.SLOPPY : level;
+        }
+        anyLiveMember().call(kind, level);
+    }
+
+    private void inject(Scenario.Fault fault) {
+        Member member = anyLiveMember();
+        switch (fault) {
+            case CLOCKS -> setClock(member);
+            case SUSPICIONS -> suspect(member, dice.any(cluster.ring.all()));
+            case CRASHES -> crash(member);
+            case EVICTIONS -> member.replica.evict();
+            case COPIES -> transfers.repair();
+            case RING_CHANGES -> transfers.changeRing();
+            case LOSS, DUPLICATES, HINTS, WEAK_LEVELS -> {}
+        }
+    }
+
+    /** Mostly by about the length of the run, so that versions interleave. Sometimes beyond what replicas accept. */
+    private void setClock(Member member) {
+        long spanMicros = 2 * windowNanos / 1_000;
+        long offsetMicros = dice.below(Math.min(spanMicros, Replica.FAR_AHEAD_MICROS / 2));
+        boolean isFarAhead = !scenario.mustAllReturn() && dice.oneIn(12);
+        member.setClock(offsetMicros + (isFarAhead ? 5 * Replica.FAR_AHEAD_MICROS : 0));
+        if (!scenario.mustAllReturn()) {
+            member.resetTimestamps();
+        }
+    }
+
+    private void suspect(Member member, NodeId replica) {
+        if (!replica.equals(member.id)) {
+            member.trace(() -> "suspects " + Text.of(replica));
+            member.suspected.add(replica);
+            cluster.after(dice.below(windowNanos), () -> member.suspected.remove(replica));
+        }
+    }
+
+    private void crash(Member member) {
+        if (cluster.members.stream().filter(Member::isUp).count() > 1) {
+            member.crash();
+            cluster.after(dice.oneIn(2) ? 0 : dice.below(windowNanos / 2), () -> {
+                if (faults.contains(Scenario.Fault.CLOCKS)) {
+                    setClock(member);
+                }
+                member.restart();
+            });
+        }
+    }
+
+    private void heal() {
+        cluster.trace(() -> "the faults end");
+        scheduler.heal();
+        for (Member member : cluster.members) {
+            member.setClock(0);
+        }
+    }
+
+    private Member anyLiveMember() {
+        Member member = dice.any(cluster.members);
+        return member.isUp() ? member : anyLiveMember();
+    }
+}

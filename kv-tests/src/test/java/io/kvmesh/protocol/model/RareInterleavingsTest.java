@@ -1,0 +1,117 @@
+package io.kvmesh.protocol.model;
+
+import static io.kvmesh.protocol.model.Call.Kind.APPEND;
+import static io.kvmesh.protocol.model.Call.Kind.PEEK;
+import static io.kvmesh.protocol.model.Call.Kind.SET;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.kvmesh.protocol.Acceptor;
+import io.kvmesh.protocol.Reply;
+import org.junit.jupiter.api.Test;
+
+/** Stories that need so many coincidences that random runs seldom find them. Each breaks if one rule is left out. */
+class RareInterleavingsTest {
+    private final Story story = new Story(3);
+
+    @Test
+    void anUnconfirmedCopyDoesNotPassAnEvictedPromise() {
+        Call first = story.begin('D', APPEND, "AB");
+        story.deliver('D', "AB");
+        story.deliver('D', "C");
+        Call second = story.begin('E', APPEND, "AB");
+        story.deliver('E', "AB");
+        story.replica('B').evict();
+
+        assertThat(story.replica('B').copy(story.cellOf('C'), false)).isEqualTo(Acceptor.Copy.STALLED);
+
+        story.deliver('D', "B");
+        story.finish(second, "AC");
+        story.finish(first, "ABC");
+        story.check();
+    }
+
+    /** The source accepted the proposal without a prepare, so no bound on its disk covers the table that it lost. */
+    @Test
+    void aNewReplicaLacksTheTablesOfItsSourceAlsoWhereItHasTheCellAlready() {
+        Call append = story.begin('E', APPEND, "BC");
+        story.deliver('E', "BC");
+        story.loseReplies('E', "AB");
+        Message toC = story.hold('E', 'C');
+        story.changeRing("ABC", "BCD", "ABCDE");
+        story.member('A').setClock(200);
+        story.call('A', SET, "ACD");
+        story.restart('A');
+        story.stream('A', 'D');
+        story.changeRing("BCD", "BCD", "ABCDE");
+
+        toC.serveAndAnswer();
+        story.finish(append, "CD");
+
+        assertThat(append.outcome).isEqualTo(Call.Outcome.UNKNOWN);
+        story.check();
+    }
+
+    /** Sent to C as chosen, the write would be visible before the newer one, and after it again. */
+    @Test
+    void aLateVoteDoesNotChooseABlindWriteThatIsBeingProposedAgain() {
+        Call set = secondRoundOfASet();
+        Message toA = story.hold('D', 'A');
+        Reply late = toA.serve();
+        story.deliver('D', "BC");
+        story.passMillis(30);
+        story.deliver('D', "BC");
+
+        toA.answer(late);
+        story.deliverHints('C');
+        story.deliver('B', "A");
+        story.finish(set, "ABC");
+
+        assertThat(set.outcome).isEqualTo(Call.Outcome.RETURNED);
+        story.check();
+    }
+
+    @Test
+    void aBlindWriteThatIsChosenBetweenTwoMachinesIsNotProposedAgain() {
+        Call set = secondRoundOfASet();
+        story.deliver('D', "BC");
+        story.pauseMillis(20);
+        story.passMillis(30);
+
+        story.deliver('D', "AC");
+        story.deliver('B', "A");
+        story.finish(set, "ABC");
+
+        assertThat(set.outcome).isEqualTo(Call.Outcome.RETURNED);
+        story.check();
+    }
+
+    @Test
+    void aWriteThatAFallbackMayStillKeepIsNotReportedAsNotApplied() {
+        Call set = story.begin('D', SET, Level.SLOPPY, "ABC");
+        story.refuse('D', "AB");
+        story.changeRing("ABC", "ABE", "C");
+        story.pauseMillis(600);
+        story.deliver('D', "C");
+        story.passMillis(500);
+
+        story.deliverHints('A');
+        story.deliverHints('B');
+
+        assertThat(set.outcome).isEqualTo(Call.Outcome.UNKNOWN);
+        story.check();
+    }
+
+    /** D has sent its set for the second time. A will accept it, B has a newer cell, and C has a higher promise. */
+    private Call secondRoundOfASet() {
+        story.member('E').setClock(200);
+        story.call('E', SET, "ABC");
+        Call set = story.begin('D', SET, "ABC");
+        story.deliver('D', "ABC");
+        story.member('B').setClock(400);
+        story.begin('B', SET, Level.ONE, "B");
+        story.deliver('B', "B");
+        story.member('E').setClock(300);
+        story.call('E', PEEK, "C");
+        return set;
+    }
+}

@@ -1,0 +1,48 @@
+package io.kvmesh.protocol.model;
+
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.Version;
+import io.kvmesh.protocol.Machine;
+import io.kvmesh.protocol.ReadMachine;
+import org.jspecify.annotations.Nullable;
+
+/** Drives the {@link ReadMachine} of one call. */
+final class ReadDriver extends Driver implements ReadMachine.ReadEffects {
+    private final ReadMachine machine = new ReadMachine(this);
+    private final Call call;
+
+    ReadDriver(Member member, Call call) {
+        super(member, call.level);
+        this.call = call;
+    }
+
+    @Override
+    Machine machine() {
+        return machine;
+    }
+
+    @Override
+    Version ballotAbove(Version above) {
+        return Version.NONE;
+    }
+
+    @Override
+    public void complete(@Nullable Cell cell) {
+        end();
+        call.result = Text.value(cell);
+        call.version = Version.of(cell);
+        cluster.history.end(call, Call.Outcome.RETURNED);
+    }
+
+    @Override
+    public void escalate() {
+        member.trace(() -> "escalates its read");
+        end();
+        member.enqueue(call);
+    }
+
+    @Override
+    void fail(boolean byCrash) {
+        cluster.history.end(call, Call.Outcome.NOT_APPLIED);
+    }
+}

@@ -1,0 +1,136 @@
+package io.kvmesh.protocol.model;
+
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.KeyOfMap;
+import io.kvmesh.model.MapId;
+import io.kvmesh.model.Version;
+import io.kvmesh.protocol.Acceptor;
+import io.kvmesh.protocol.BallotBound;
+import io.kvmesh.protocol.Reply;
+import io.kvmesh.protocol.Request;
+import java.util.stream.LongStream;
+import org.jspecify.annotations.Nullable;
+
+/** The driver of one {@link Acceptor}. The cell and the bound of ballots are on disk, and survive a crash. */
+final class Replica {
+    static final long FAR_AHEAD_MICROS = 1_000_000;
+
+    private static final int PARTITION = 0;
+
+    /** An acceptor allocates an array up to the hash bucket of a key, so a low one makes runs much faster. */
+    private static final KeyOfMap KEY = LongStream.iterate(1, map -> map + 1)
+            .mapToObj(map -> new KeyOfMap(new MapId(map), Key.of(PARTITION, new byte[] {1})))
+            .filter(key -> KeyOfMap.hash(key.map(), key.key()) >>> 19 == 0)
+            .findFirst()
+            .orElseThrow();
+
+    private final Member member;
+    private Acceptor acceptor = new Acceptor();
+    private BallotBound bound = BallotBound.NONE;
+    private @Nullable Cell cell;
+
+    Replica(Member member) {
+        this.member = member;
+    }
+
+    @Nullable
+    Cell cell() {
+        return cell;
+    }
+
+    /** @param isFromClock whether the sender's clock gave the timestamp, and no version that a replica named */
+    Reply serve(Request request, int epoch, boolean isFromClock) {
+        if (!member.isUp()) {
+            return Reply.Failure.NOT_SERVED;
+        } else if (epoch != member.ring.epoch()) {
+            return epoch < member.ring.epoch() ? Reply.Failure.RING_STALE : Reply.Failure.RING_BEHIND;
+        } else if (request instanceof Request.Read read) {
+            return read(read.withValue());
+        } else if (isFromClock && isFarAhead(Driver.versionOf(request))) {
+            return Reply.Failure.CLOCK_AHEAD;
+        }
+        return request instanceof Request.Accept accept ? accept(accept) : prepare(Driver.versionOf(request));
+    }
+
+    private Reply read(boolean withValue) {
+        Version version = Version.of(cell);
+        boolean hasTable = withValue && cell != null && !version.isPlain();
+        return new Reply.Value(version, withValue ? cell : null, hasTable ? acceptor.tableOf(KEY, version) : null);
+    }
+
+    private Reply prepare(Version ballot) {
+        boolean isFarAhead = isFarAhead(ballot);
+        bound = isFarAhead ? bound.withKey(KEY, ballot.timestampMicros()) : bound.withAll(ballot.timestampMicros());
+        return acceptor.prepare(KEY, ballot, isFarAhead, cell, nowNanos());
+    }
+
+    Reply.Voted accept(Request.Accept accept) {
+        Reply.Voted voted = acceptor.accept(KEY, accept, Version.of(cell), nowNanos());
+        if (voted.vote() == Reply.Vote.ACCEPTED || voted.vote() == Reply.Vote.SUPERSEDED) {
+            store(accept.cell());
+        }
+        return voted;
+    }
+
+    void takeHint(Request.Accept hint) {
+        Reply.Voted voted = accept(hint);
+        member.trace(() -> "gets a hint, " + Text.of(hint) + ": " + Text.of(voted));
+    }
+
+    /** @param confirmed whether a majority has had the cell, or it comes from the replica that this one replaces */
+    Acceptor.Copy copy(Cell copy, boolean confirmed) {
+        Acceptor.Copy verdict = admit(copy.version(), confirmed);
+        if (verdict == Acceptor.Copy.ADMITTED) {
+            store(copy);
+            acceptor.copied(KEY, copy.version());
+        }
+        member.trace(() -> "gets a copy of " + Text.of(copy) + ": " + Text.words(verdict));
+        return verdict;
+    }
+
+    private Acceptor.Copy admit(Version version, boolean confirmed) {
+        if (!version.isNewerThan(Version.of(cell))) {
+            return Acceptor.Copy.ADMITTED;
+        }
+        return confirmed
+                ? acceptor.admitCopy(KEY, version, nowNanos())
+                : acceptor.admitUnconfirmedCopy(KEY, version, nowNanos());
+    }
+
+    private void store(Cell written) {
+        cell = cell == null ? written : Cell.newest(cell, written);
+        member.cluster.observer.onChange(member);
+    }
+
+    /** After a restart only the bound of this key covers a promise that lay far ahead. */
+    long highestPromiseMicros() {
+        long farAhead = bound.keysMicros().isEmpty() ? Long.MIN_VALUE : bound.micros(KEY);
+        return Math.max(acceptor.highestPromiseMicros(PARTITION), farAhead);
+    }
+
+    /** An inherited floor is a promise, so the bound on disk has to cover it. */
+    void inherit(long micros) {
+        member.trace(() -> "inherits " + (micros == Long.MIN_VALUE ? "no promise" : "promises up to " + micros));
+        bound = bound.withAll(micros);
+        acceptor.inherit(PARTITION, micros);
+    }
+
+    void evict() {
+        member.trace(() -> "evicts its record");
+        acceptor.evict(KEY);
+    }
+
+    void recover() {
+        acceptor = new Acceptor();
+        acceptor.recover(bound, Version.of(cell).timestampMicros());
+    }
+
+    private boolean isFarAhead(Version version) {
+        return version.timestampMicros() > member.clockMicros() + FAR_AHEAD_MICROS;
+    }
+
+    private long nowNanos() {
+        return member.cluster.nowNanos();
+    }
+}

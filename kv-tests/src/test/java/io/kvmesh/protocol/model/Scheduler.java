@@ -1,0 +1,28 @@
+package io.kvmesh.protocol.model;
+
+import io.kvmesh.model.NodeId;
+import io.kvmesh.protocol.Machine;
+import io.kvmesh.protocol.Request;
+import java.util.List;
+
+/** Makes the choices that the protocol leaves open: by chance in the model, and by hand in a {@link Story}. */
+interface Scheduler {
+    /** Decides what becomes of a request and of its reply. */
+    void transmit(Message message);
+
+    /** The order in which a member asks the live replicas. */
+    List<NodeId> order(NodeId self, List<NodeId> live);
+
+    /** The pause before a round, of which so many went before. */
+    long pauseNanos(Machine.Retry why, int rounds);
+
+    long evaluationNanos();
+
+    /** How many calls of a batch an evaluation covers. */
+    int evaluatedCalls(int min, int max);
+
+    long timeoutNanos();
+
+    /** A coordinator or a fallback keeps a cell for the replicas that missed it. */
+    void keepHint(Request.Accept hint);
+}

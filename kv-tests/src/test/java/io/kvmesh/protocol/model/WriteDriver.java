@@ -1,0 +1,202 @@
+package io.kvmesh.protocol.model;
+
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.Version;
+import io.kvmesh.protocol.CasMachine;
+import io.kvmesh.protocol.Machine;
+import io.kvmesh.protocol.Reply;
+import io.kvmesh.protocol.Request;
+import io.kvmesh.protocol.WriteEffects;
+import io.kvmesh.protocol.WriteMachine;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/** Drives one batch: by a {@link WriteMachine} if all its calls are blind, and otherwise by a {@link CasMachine}. */
+final class WriteDriver extends Driver implements WriteEffects {
+    private final List<Call> calls;
+
+    /** What the calls found, by the version under which they ran. The list may cover only the first calls. */
+    private final Map<Version, List<String>> results = new HashMap<>();
+
+    private final Map<Integer, Cell> cellsByExchange = new HashMap<>();
+
+    /** The replicas that are down or have failed, by exchange. */
+    private final Map<Integer, Set<NodeId>> missing = new HashMap<>();
+
+    private final Set<Integer> withFallbacks = new HashSet<>();
+    private Machine machine;
+
+    WriteDriver(Member member, List<Call> calls) {
+        super(member, calls.get(0).level);
+        this.calls = calls;
+        Call first = calls.get(0);
+        if (calls.stream().allMatch(call -> call.kind == Call.Kind.SET)) {
+            machine = new WriteMachine(this::blindCell, member.replicasSync, this);
+        } else {
+            machine = new CasMachine(isRepair(first) ? CasMachine.Mode.REPAIR : CasMachine.Mode.CONDITIONAL, this);
+        }
+        if (first.offered != null) {
+            cas().offer(first.offered);
+        } else if (machine instanceof CasMachine cas && member.replica.cell() != null) {
+            cas.knowOf(Version.of(member.replica.cell()));
+        }
+    }
+
+    static boolean isRepair(Call call) {
+        return call.kind == Call.Kind.GET || call.kind == Call.Kind.REPAIR;
+    }
+
+    @Override
+    Machine machine() {
+        return machine;
+    }
+
+    private CasMachine cas() {
+        return (CasMachine) machine;
+    }
+
+    @Override
+    Version firstAbove() {
+        return machine instanceof CasMachine cas ? cas.above() : Version.NONE;
+    }
+
+    @Override
+    Version ballotAbove(Version above) {
+        return member.nextVersion(above, machine instanceof WriteMachine);
+    }
+
+    private Cell blindCell(Version version) {
+        Call last = calls.get(calls.size() - 1);
+        last.weakAttempts += last.isWeak() ? 1 : 0;
+        results.put(version, Collections.nCopies(calls.size(), ""));
+        return Text.cell(last.letter, version);
+    }
+
+    @Override
+    public void send(int exchange, List<NodeId> to, Request request) {
+        if (request instanceof Request.Accept accept) {
+            cellsByExchange.put(exchange, accept.cell());
+        }
+        super.send(exchange, to, request);
+    }
+
+    @Override
+    void onReply(int exchange, NodeId from, Reply reply) {
+        super.onReply(exchange, from, reply);
+        if (reply instanceof Reply.Failure) {
+            missing.computeIfAbsent(exchange, absent -> new HashSet<>()).add(from);
+            if (withFallbacks.contains(exchange)) {
+                keepByFallback(exchange, from);
+            }
+        }
+    }
+
+    @Override
+    public void storeHints(int exchange, boolean chosen) {
+        member.trace(() -> "may store hints of #" + exchange + (chosen ? ", which is chosen" : ""));
+        keepHint(exchange, chosen ? Request.Kind.CHOSEN : Request.Kind.WRITE_BACK);
+    }
+
+    @Override
+    public void askFallbacks(int exchange, Cell cell, List<NodeId> silent) {
+        member.trace(() -> "asks fallbacks for #" + exchange + (silent.isEmpty() ? "" : ", for " + Text.of(silent)));
+        cellsByExchange.put(exchange, cell);
+        boolean isFirst = withFallbacks.add(exchange);
+        for (NodeId replica : quorum().replicas()) {
+            boolean isMissing = member.suspected.contains(replica)
+                    || missing.getOrDefault(exchange, Set.of()).contains(replica);
+            if (silent.contains(replica) || (isFirst && isMissing)) {
+                keepByFallback(exchange, replica);
+            }
+        }
+    }
+
+    private void keepByFallback(int exchange, NodeId replica) {
+        member.later(Cluster.MILLIS, () -> {
+            keepHint(exchange, Request.Kind.WRITE_BACK);
+            onReply(exchange, replica, Reply.Notice.KEPT_BY_FALLBACK);
+        });
+    }
+
+    private void keepHint(int exchange, Request.Kind kind) {
+        Cell cell = Objects.requireNonNull(cellsByExchange.get(exchange));
+        cluster.scheduler.keepHint(new Request.Accept(kind, cell, null));
+    }
+
+    @Override
+    public void escalate() {
+        member.trace(() -> "escalates its write");
+        member.later(cluster.scheduler.pauseNanos(Machine.Retry.NOW, 0), () -> {
+            machine = ((WriteMachine) machine).escalated();
+            begin(cas().above());
+        });
+    }
+
+    @Override
+    public void evaluate(@Nullable Cell base, Version ballot) {
+        member.later(cluster.scheduler.evaluationNanos(), () -> {
+            int min = cas().isInDoubt() && !isRepair(calls.get(0)) ? 0 : 1;
+            List<String> found = new ArrayList<>();
+            String value = Text.value(base);
+            boolean writes = false;
+            for (Call call : calls.subList(0, cluster.scheduler.evaluatedCalls(min, calls.size()))) {
+                found.add(value);
+                writes |= call.kind == Call.Kind.SET || !call.apply(value).equals(value);
+                value = call.apply(value);
+            }
+            results.put(ballot, found);
+            Cell next = writes ? Text.cell(value, ballot) : null;
+            member.trace(() -> "evaluates " + found.size() + " of " + calls.size() + " calls on " + Text.of(base) + ": "
+                    + (next == null ? "no change" : Text.of(next)));
+            cas().onEvaluated(next);
+        });
+    }
+
+    @Override
+    public void complete(Version applied, @Nullable Cell chosen) {
+        member.trace(() -> "completes with the results of " + Text.of(applied) + ", a quorum has " + Text.of(chosen));
+        end();
+        List<String> found = Objects.requireNonNull(results.get(applied), "no evaluation has this ballot");
+        for (int i = 0; i < found.size(); i++) {
+            Call call = calls.get(i);
+            call.result = found.get(i);
+            call.version = applied;
+            call.chosen = chosen;
+            cluster.history.end(call, Call.Outcome.RETURNED);
+        }
+        release(calls.subList(found.size(), calls.size()));
+    }
+
+    @Override
+    public void completeUnknown(String reason) {
+        member.trace(() -> "cannot tell the outcome: " + reason);
+        end();
+        endAll(Call.Outcome.UNKNOWN);
+    }
+
+    @Override
+    void fail(boolean byCrash) {
+        boolean mayHaveApplied =
+                byCrash || (machine instanceof WriteMachine blind ? blind.mayHaveApplied() : cas().mayHaveApplied());
+        endAll(mayHaveApplied ? Call.Outcome.UNKNOWN : Call.Outcome.NOT_APPLIED);
+    }
+
+    private void endAll(Call.Outcome outcome) {
+        calls.forEach(call -> cluster.history.end(call, outcome));
+        release(List.of());
+    }
+
+    private void release(List<Call> left) {
+        if (!calls.get(0).isWeak()) {
+            member.onBatchEnded(left);
+        }
+    }
+}
