@@ -30,14 +30,26 @@ public final class EntrySearch {
     private EntrySearch() {}
 
     public static Linearization<CallInTime> run(ExpiringEntryModel model, List<TimedCall<CallInTime>> calls) {
-        List<TimedCall<CallInTime>> likely = calls.stream()
-                .filter(call -> call.certain() || mayBeObserved(call.call().call(), calls))
-                .toList();
+        List<TimedCall<CallInTime>> likely = withoutUnobservedWrites(calls);
         DeletesInOrder ordered = new DeletesInOrder(model, calls);
         Linearization<CallInTime> first = LinearizabilitySearch.run(ordered, likely, FIRST_PASS_STATES_MAX);
         return first.verdict() == Verdict.LINEARIZABLE
                 ? first
                 : LinearizabilitySearch.run(ordered, calls, SECOND_PASS_STATES_MAX);
+    }
+
+    /** The calls that returned, the deletes, and the writes whose values one of the kept calls needs. */
+    private static List<TimedCall<CallInTime>> withoutUnobservedWrites(List<TimedCall<CallInTime>> calls) {
+        List<TimedCall<CallInTime>> kept = List.of();
+        while (true) {
+            List<TimedCall<CallInTime>> observers = kept;
+            kept = calls.stream()
+                    .filter(call -> call.certain() || mayBeObserved(call.call().call(), observers))
+                    .toList();
+            if (kept.size() == observers.size()) {
+                return kept;
+            }
+        }
     }
 
     /** A delete has no value of its own, so any call that found none may have observed it. */

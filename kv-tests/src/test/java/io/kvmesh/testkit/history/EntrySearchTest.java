@@ -22,6 +22,19 @@ class EntrySearchTest {
     }
 
     @Test
+    void aValueThatOnlyAnUnobservedWriteExpectsCostsNoStates() {
+        returned(EntryCall.set("first", Observation.NONE));
+        unknownWrites(40);
+        for (int i = 0; i < 40; i++) {
+            unknown(EntryCall.compareAndSet("v" + i, "w" + i, Observation.NONE));
+        }
+        returned(EntryCall.get(Observation.previous("w39")));
+        returned(EntryCall.get(Observation.previous("w0")));
+        assertThat(search().verdict()).isEqualTo(Verdict.LINEARIZABLE);
+        assertThat(search().states()).isLessThan(100);
+    }
+
+    @Test
     void aWriteThatIsNeededThoughUnobservedIsFoundInTheSecondPass() {
         returned(EntryCall.set("first", Observation.NONE));
         unknownWrites(1);
