@@ -164,6 +164,24 @@ class RingObstaclesTest {
         assertThat(ring(mesh, 0).standing(TestMesh.id(2))).isEqualTo(Standing.MEMBER);
     }
 
+    /** The paused member still reads from the old replicas, so these must go on receiving writes. */
+    @Test
+    void aChangeDoesNotEndBeforeAllLivingMembersKnowThatReadsHaveSwitched() {
+        TestMesh mesh = new TestMesh(1);
+        start(mesh, 5);
+        mesh.streams = false;
+        mesh.start(5, 0);
+        mesh.runSeconds(10);
+        assertThat(ring(mesh, 4).phase()).isEqualTo(Phase.STREAMING);
+
+        mesh.member(4).pause(3 * SECOND);
+        mesh.member(5).membership.streamed(ring(mesh, 5).changeEpoch());
+        mesh.runSeconds(2.9);
+
+        assertThat(ring(mesh, 0).phase()).isEqualTo(Phase.SWITCHED);
+        assertThat(mesh.runUntil(mesh::isSeated, MINUTE)).isNotNegative();
+    }
+
     private static RingState ring(TestMesh mesh, int index) {
         return Objects.requireNonNull(mesh.member(index).membership.view().ringState());
     }

@@ -88,6 +88,20 @@ class PartitionRepairTest {
         }
     }
 
+    /** The restart may have lost cells that the repair had pushed and the replica had not synced. */
+    @Test
+    void aRepairDoesNotCountIfAReplicaRestartsBeforeItsSync() throws IOException {
+        try (RepairMesh mesh = mesh()) {
+            mesh.member(0).write(PARIS, RepairMesh.tombstone(10));
+            mesh.member(2).before(MerkleKind.SEAL, mesh.member(2)::restart);
+            assertThat(mesh.repair(mesh.member(0), PARTITION).failure()).contains("may have lost what was not synced");
+            for (int i = 0; i < 3; i++) {
+                assertThat(mark(mesh.member(i))).isEqualTo(RepairHistory.NEVER);
+            }
+            assertThat(mesh.repair(mesh.member(0), PARTITION).complete()).isTrue();
+        }
+    }
+
     @Test
     void whatWasMovedIsCountedAlsoWhenTheRepairFails() throws IOException {
         try (RepairMesh mesh = mesh()) {

@@ -154,9 +154,9 @@ final class RepairMesh implements AutoCloseable {
 
     /** One member and its messenger. */
     final class Member implements Messenger {
-        final StorageEngine engine;
-        final RepairSeams seams;
-        final RepairHistory history;
+        StorageEngine engine;
+        RepairSeams seams;
+        RepairHistory history;
         /** Whether it neither answers nor is answered. */
         boolean down;
 
@@ -165,9 +165,20 @@ final class RepairMesh implements AutoCloseable {
         private final Map<Long, ReplyHandler> operations = new HashMap<>();
         private final IdentityHashMap<ByteWriter, Verb> verbs = new IdentityHashMap<>();
         private final IdentityHashMap<ByteWriter, Long> correlations = new IdentityHashMap<>();
+        private final Path path;
         private long lastCorrelation;
 
         Member(Path path) {
+            this.path = path;
+            open();
+        }
+
+        void restart() {
+            engine.close();
+            open();
+        }
+
+        private void open() {
             StorageConfig config = new StorageConfig(
                     path, PARTITIONS, Durability.PERIODIC, 100_000_000L, 1 << 22, 1 << 20, 512, 1 << 20);
             engine = StorageEngine.open(
@@ -247,8 +258,11 @@ final class RepairMesh implements AutoCloseable {
                 if (MerkleMessages.readKind(new ByteReader(bytes)) == kind) {
                     handlers.put(Verb.MERKLE, handler);
                     action.run();
+                    // The action may have restarted this member.
+                    Objects.requireNonNull(handlers.get(Verb.MERKLE)).onRequest(request, new ByteReader(bytes));
+                } else {
+                    handler.onRequest(request, new ByteReader(bytes));
                 }
-                handler.onRequest(request, new ByteReader(bytes));
             });
         }
 

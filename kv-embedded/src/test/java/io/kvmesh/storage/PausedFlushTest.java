@@ -52,7 +52,8 @@ class PausedFlushTest {
                 return ++nowNanos;
             }
         };
-        engine = fixture.open(fixture.config(Durability.PERIODIC, MEMTABLE_BYTES, 1 << 20));
+        // The memtable spans several log segments, which must stay until its flush is done.
+        engine = fixture.open(fixture.config(Durability.PERIODIC, MEMTABLE_BYTES, MEMTABLE_BYTES / 4));
         fixture.scheduler.runOffered();
         writeMore(1_000);
     }

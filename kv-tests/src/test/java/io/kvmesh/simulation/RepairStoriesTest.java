@@ -14,11 +14,14 @@ import io.kvmesh.api.WriteTimeoutException;
 import io.kvmesh.testkit.IoFaultRates;
 import io.kvmesh.testkit.LinkSettings;
 import io.kvmesh.testkit.SimCluster;
+import io.kvmesh.testkit.SimMember;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.UnaryOperator;
+import java.util.stream.Collectors;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -200,6 +203,78 @@ class RepairStoriesTest {
     }
 
     /** Deletions grow old within an hour, and everything is repaired in one. */
+    /**
+     * After a complete repair the other replicas may purge the tombstone, so the repaired one must not lose it. Several
+     * seeds, because a loss of power keeps unsynced bytes by chance.
+     */
+    @Tag("long")
+    @Seeds({41, 42, 43, 44, 45, 46, 47, 48})
+    void aRepairedTombstoneSurvivesALossOfPower(long seed) {
+        int repairing = seed % 2 == 0 ? 0 : 2;
+        start(3, seed, settings -> settings.hintWindow(Duration.ZERO).syncInterval(Duration.ofMinutes(1)));
+        map(0).with(ConsistencyLevel.ALL).set("k", "v");
+        flushAll();
+        cluster.network().isolate(2);
+        cluster.settle();
+        map(0).delete("k");
+        // Too long ago for the catch-up after the loss of power.
+        cluster.runFor(Duration.ofMinutes(3));
+        cluster.network().heal();
+        cluster.awaitAllAlive();
+        assertThat(own(2).get("k")).isEqualTo("v");
+
+        assertThat(repair(repairing).isComplete()).isTrue();
+        cluster.member(2).losePower();
+        cluster.member(2).start();
+        cluster.awaitAllAlive();
+
+        assertThat(own(2).get("k")).isNull();
+    }
+
+    /** The holder of the hint is no replica, so the replicas complete a repair while it is cut off. */
+    @Test
+    void aHintExpiresBeforeTheTombstoneOfItsKeyIsPurged() {
+        Duration gcGrace = Duration.ofMinutes(2);
+        start(4, 32, settings -> settings.gcGrace(gcGrace));
+        map(0).set("k", "old");
+        cluster.settle();
+        List<String> replicaIds = cluster.member(0).store().admin().replicasOf("m", "k");
+        Map<Boolean, List<SimMember>> byRole = cluster.members().stream()
+                .collect(Collectors.partitioningBy(
+                        member -> replicaIds.contains(member.store().admin().nodeId())));
+        SimMember holder = byRole.get(false).get(0);
+        int coordinator = byRole.get(true).get(0).index();
+        SimMember target = byRole.get(true).get(1);
+        target.stop();
+        cluster.settle();
+        map(coordinator).set("k", "hinted");
+        cluster.runUntil(
+                "the hint is stored", () -> holder.store().admin().hints().kept() == 1, REPAIR_LIMIT);
+        cluster.network().isolate(holder.index());
+        target.start();
+        cluster.settle();
+
+        map(coordinator).with(ConsistencyLevel.ALL).delete("k");
+        cluster.runFor(gcGrace.plusSeconds(30));
+        repair(coordinator);
+        // Enough tables for a compaction, which purges the tombstone.
+        for (int table = 0; table < 4; table++) {
+            for (int i = 0; i < 20; i++) {
+                map(coordinator).set("other" + i, "v" + table);
+            }
+            flushAll();
+        }
+        cluster.settle();
+        cluster.network().heal();
+        cluster.awaitAllAlive();
+        cluster.runUntil(
+                "no hint is left",
+                () -> holder.store().admin().hints().targets().isEmpty(),
+                REPAIR_LIMIT);
+
+        assertThat(map(coordinator).with(ConsistencyLevel.ALL).get("k")).isNull();
+    }
+
     private static KvConfig.Builder shortLived(KvConfig.Builder settings) {
         return settings.gcGrace(Duration.ofHours(1)).repairInterval(Duration.ofHours(1));
     }

@@ -2,16 +2,20 @@ package io.kvmesh.simulation;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.kvmesh.KvStore;
 import io.kvmesh.Seeds;
 import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.KvMap;
 import io.kvmesh.api.StreamInfo;
 import io.kvmesh.testkit.SimCluster;
+import io.kvmesh.testkit.SimMember;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.TreeMap;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
@@ -161,6 +165,39 @@ class StreamingStoriesTest {
                         .isEqualTo(value);
             }
         });
+    }
+
+    /** Several seeds, because a loss of power keeps unsynced bytes by chance. */
+    @Tag("long")
+    @Seeds({21, 22, 23, 24, 25, 26})
+    void allFetchedKeysAreDurableWhenTheJoinerReportsThem(long seed) {
+        startThree(seed);
+        cluster.member(JOINER).start();
+        cluster.runUntil("it begins", this::isFetching, LIMIT);
+        cluster.runUntil("all is fetched", () -> progress().isEmpty(), LIMIT);
+        SimMember joiner = cluster.member(JOINER);
+        String identity = joiner.store().admin().nodeId();
+        joiner.losePower();
+
+        // Without the mesh, whose repairs would hide a loss.
+        Set<String> stored;
+        try (KvStore alone = KvStore.open(
+                KvConfig.builder()
+                        .directory(joiner.directory())
+                        .partitions(joiner.config().partitions())
+                        .build(),
+                joiner.startProcess())) {
+            stored = Set.copyOf(alone.map("m", String.class, String.class).keySet());
+        }
+        joiner.kill();
+        joiner.start();
+        cluster.awaitAllAlive();
+
+        assertThat(expected.keySet())
+                .filteredOn(key ->
+                        cluster.member(0).store().admin().replicasOf("m", key).contains(identity))
+                .isNotEmpty()
+                .isSubsetOf(stored);
     }
 
     @Tag("long")
