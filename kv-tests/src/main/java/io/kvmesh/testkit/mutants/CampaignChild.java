@@ -11,10 +11,15 @@ final class CampaignChild {
     private CampaignChild() {}
 
     public static void main(String[] arguments) throws InterruptedException {
+        watchParent();
+        Simulate.main(arguments);
+    }
+
+    /** Halts this process when its parent has ended. */
+    static void watchParent() {
         Thread watch = new Thread(CampaignChild::endWithParent, "parent");
         watch.setDaemon(true);
         watch.start();
-        Simulate.main(arguments);
     }
 
     /** What the parent sends is of no interest, only that it ends. */

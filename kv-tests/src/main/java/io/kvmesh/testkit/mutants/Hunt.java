@@ -12,9 +12,9 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Plants one bug and lets a campaign look for it. Confined to one thread.
+ * Plants one bug and lets a campaign, or the test that the bug names, look for it. Confined to one thread.
  *
- * <p>A failing seed is a catch only if the product without the bug passes the same seed: else it would be credited with
+ * <p>A failing seed or test is a catch only if the product without the bug passes it: else it would be credited with
  * whatever else is wrong.
  */
 final class Hunt {
@@ -31,50 +31,62 @@ final class Hunt {
     /**
      * What came of it.
      *
-     * @param seeds how many were run, up to the one that caught the bug if one did
-     * @param failure how the bug was caught; null if it survived
+     * @param seeds how many were run, up to the one that caught the bug if one did; 0 for a named test
+     * @param text one line, and for a bug that was caught what the checker or the test said
      */
-    record Verdict(Mutant mutant, long seeds, @Nullable Failure failure, double seconds) {
-        boolean isCaught() {
-            return failure != null;
-        }
+    record Verdict(Mutant mutant, boolean isCaught, long seeds, String text) {}
 
-        /** One line, and for a bug that was caught what the checker said. */
-        String text() {
-            String took = String.format(Locale.ROOT, "%.0f", seconds);
-            if (failure == null) {
-                return "SURVIVED " + mutant.name() + " seeds=" + seeds + " seconds=" + took;
-            }
-            return "CAUGHT " + mutant.name() + " seeds=" + seeds + " seed=" + failure.seed() + " scenario="
-                    + failure.scenario() + " checker=" + failure.checker() + " seconds=" + took + "\n"
-                    + failure.text();
-        }
-    }
-
-    /** @throws MutantException if the bug cannot be planted, or the campaign breaks off */
-    Verdict run() throws IOException {
+    /** @throws MutantException if the bug cannot be planted, or the campaign or test breaks off */
+    Verdict run() throws IOException, InterruptedException {
         long startNanos = System.nanoTime();
         Path classes = Files.createTempDirectory("kvmesh-mutant-");
         try {
             PatchedClasses.compile(mutant, options.root(), classes);
-            CampaignRun planted = campaign(classes);
-            CampaignRun asItIs = campaign(null);
-            long from = 0;
-            Failure caught = null;
-            while (caught == null && from < options.seeds()) {
-                Outcome outcome = planted.run(from, Math.toIntExact(options.seeds() - from));
-                Failure failure = outcome.failure();
-                if (failure == null) {
-                    from += outcome.seeds();
-                    break;
-                }
-                from = failure.seed() + 1;
-                caught = asItIs.run(failure.seed(), 1).failure() == null ? failure : null;
-            }
-            return new Verdict(mutant, from, caught, (System.nanoTime() - startNanos) / NANOS_PER_SECOND);
+            return options.usesTest(mutant) ? runTest(classes, startNanos) : runCampaign(classes, startNanos);
         } finally {
             delete(classes);
         }
+    }
+
+    private Verdict runTest(Path classes, long startNanos) throws IOException, InterruptedException {
+        TestRun test = new TestRun(NamedTest.of(mutant, options.root()), options.testClassPath(), options.minutes());
+        List<String> failures = test.run(classes);
+        String head = mutant.name() + " test=" + mutant.test();
+        if (failures.isEmpty()) {
+            return new Verdict(mutant, false, 0, "SURVIVED " + head + took(startNanos));
+        }
+        List<String> withoutBug = test.run(null);
+        if (!withoutBug.isEmpty()) {
+            throw new MutantException("the test " + mutant.test() + " fails without the planted bug '" + mutant.name()
+                    + "' too, which must be mended first:\n" + String.join("\n", withoutBug));
+        }
+        return new Verdict(mutant, true, 0, "CAUGHT " + head + took(startNanos) + "\n" + String.join("\n", failures));
+    }
+
+    private Verdict runCampaign(Path classes, long startNanos) {
+        CampaignRun planted = campaign(classes);
+        CampaignRun asItIs = campaign(null);
+        long from = 0;
+        while (from < options.seeds()) {
+            Outcome outcome = planted.run(from, Math.toIntExact(options.seeds() - from));
+            Failure failure = outcome.failure();
+            if (failure == null) {
+                from += outcome.seeds();
+                break;
+            }
+            from = failure.seed() + 1;
+            if (asItIs.run(failure.seed(), 1).failure() == null) {
+                String text = "CAUGHT " + mutant.name() + " seeds=" + from + " seed=" + failure.seed() + " scenario="
+                        + failure.scenario() + " checker=" + failure.checker() + took(startNanos) + "\n"
+                        + failure.text();
+                return new Verdict(mutant, true, from, text);
+            }
+        }
+        return new Verdict(mutant, false, from, "SURVIVED " + mutant.name() + " seeds=" + from + took(startNanos));
+    }
+
+    private static String took(long startNanos) {
+        return String.format(Locale.ROOT, " seconds=%.0f", (System.nanoTime() - startNanos) / NANOS_PER_SECOND);
     }
 
     private CampaignRun campaign(@Nullable Path classes) {

@@ -15,7 +15,7 @@ import org.jspecify.annotations.Nullable;
 final class MutantFile {
     static final String SUFFIX = ".mutant";
 
-    private static final Set<String> HEADERS = Set.of("about", "scenario", "reason", "arguments");
+    private static final Set<String> HEADERS = Set.of("about", "test", "scenario", "reason", "arguments");
     private static final String QUOTE = "|";
 
     private final String name;
@@ -92,8 +92,8 @@ final class MutantFile {
         if (!HEADERS.contains(word) || rest.isEmpty()) {
             throw fault(
                     number,
-                    "'" + word + "' must be about, scenario, reason or arguments with a text, or file, find, replace,"
-                            + " or a line of text behind '" + QUOTE + "'");
+                    "'" + word + "' must be about, scenario, reason, arguments or test with a text, or file, find,"
+                            + " replace, or a line of text behind '" + QUOTE + "'");
         }
         headers.merge(word, rest, (first, more) -> first + " " + more);
     }
@@ -124,10 +124,16 @@ final class MutantFile {
             throw new MutantException("planted bug '" + name + "' must give a reason why it needs the scenario "
                     + scenario + " and not the general campaign");
         }
+        String test = headers.getOrDefault("test", "");
+        if (!test.isEmpty() && !NamedTest.FORM.matcher(test).matches()) {
+            throw new MutantException(
+                    "planted bug '" + name + "' must name one test as Class or Class#method, not '" + test + "'");
+        }
         String arguments = headers.getOrDefault("arguments", "");
         return new Mutant(
                 name,
                 about,
+                test,
                 scenario,
                 reason,
                 arguments.isEmpty() ? List.of() : List.of(arguments.split(" +", -1)),

@@ -14,7 +14,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.stream.Collectors;
 
-/** The program that plants known bugs and shows that campaigns catch them. Stateless. */
+/** The program that plants known bugs and shows that campaigns or named tests catch them. Stateless. */
 public final class Mutants {
     static final int EXIT_SURVIVED = 1;
     static final int EXIT_USAGE = 2;
@@ -43,7 +43,7 @@ public final class Mutants {
             }
             for (Mutant mutant : chosen) {
                 // All before the first hunt, which takes long: a source that moved on is told at once.
-                PatchedClasses.patch(mutant, options.root());
+                requireFit(mutant, options.root(), options.unseen() && !options.campaign());
             }
             requireClean(chosen, options);
             return hunt(chosen, options, out);
@@ -54,6 +54,17 @@ public final class Mutants {
         } catch (MutantException e) {
             err.println("mutants: " + e.getMessage());
             return EXIT_SURVIVED;
+        }
+    }
+
+    /** @throws MutantException if the text to replace or the named test is gone, or a needed test is not named */
+    static void requireFit(Mutant mutant, Path root, boolean needsTest) throws IOException {
+        PatchedClasses.patch(mutant, root);
+        if (!mutant.test().isEmpty()) {
+            NamedTest.of(mutant, root);
+        } else if (needsTest) {
+            throw new MutantException(
+                    "planted bug '" + mutant.name() + "' needs a line 'test:', since campaigns do not catch it");
         }
     }
 
@@ -82,6 +93,9 @@ public final class Mutants {
     private static void list(Mutant mutant, PrintStream out) {
         out.println(mutant.name() + (mutant.isInEnvironment() ? " (in the environment)" : ""));
         out.println("    " + mutant.about());
+        if (!mutant.test().isEmpty()) {
+            out.println("    test " + mutant.test());
+        }
         if (!mutant.scenario().equals(Mutant.ANY)) {
             out.println("    scenario " + mutant.scenario() + ": " + mutant.reason());
         }
@@ -90,6 +104,7 @@ public final class Mutants {
     /** What already fails without a planted bug says nothing about one. */
     private static void requireClean(List<Mutant> mutants, MutantsOptions options) {
         List<CampaignRun> campaigns = mutants.stream()
+                .filter(mutant -> !options.usesTest(mutant))
                 .map(mutant -> new CampaignRun(null, mutant.scenario(), mutant.arguments(), options.minutes()))
                 .distinct()
                 .toList();
@@ -133,7 +148,8 @@ public final class Mutants {
         return survivors.isEmpty() ? 0 : EXIT_SURVIVED;
     }
 
-    private static Verdict hunt(Mutant mutant, MutantsOptions options, PrintStream out) throws IOException {
+    private static Verdict hunt(Mutant mutant, MutantsOptions options, PrintStream out)
+            throws IOException, InterruptedException {
         Verdict verdict = new Hunt(mutant, options).run();
         out.println(verdict.text());
         return verdict;

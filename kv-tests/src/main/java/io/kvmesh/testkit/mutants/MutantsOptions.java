@@ -17,6 +17,8 @@ import java.util.List;
  * @param atOnce how many campaigns run at once
  * @param list whether they are only listed
  * @param unseen whether the bugs are those that campaigns do not catch yet
+ * @param campaign whether campaigns also look for the bugs that name a test
+ * @param testClassPath the class path of the tests of kv-tests
  */
 record MutantsOptions(
         List<String> names,
@@ -26,7 +28,9 @@ record MutantsOptions(
         int minutes,
         int atOnce,
         boolean list,
-        boolean unseen) {
+        boolean unseen,
+        boolean campaign,
+        String testClassPath) {
     static final int SEEDS_DEFAULT = 500;
     static final int CLEAN_SEEDS_DEFAULT = 10;
     static final int MINUTES_DEFAULT = 30;
@@ -34,20 +38,23 @@ record MutantsOptions(
 
     private static final int SEEDS_MAX = 1_000_000;
     private static final int MINUTES_MAX = 600;
-    private static final List<String> KNOWN = List.of("--seeds", "--clean-seeds", "--minutes", "--at-once", "--root");
-    private static final List<String> FLAGS = List.of("--list", "--unseen");
+    private static final List<String> KNOWN =
+            List.of("--seeds", "--clean-seeds", "--minutes", "--at-once", "--root", "--test-class-path");
+    private static final List<String> FLAGS = List.of("--list", "--unseen", "--campaign");
 
     static String usage() {
         return """
             usage: mutants [NAME...] [options]
               NAME              a planted bug of kv-tests/mutants; all of them if none is named
               --list            only tell which there are
-              --unseen          those of kv-tests/mutants/unseen, which campaigns do not catch yet
+              --unseen          those of kv-tests/mutants/unseen, which only their named tests catch
+              --campaign        run a campaign also for a bug that names a test, in place of that test
               --seeds N         within how many seeds each must be caught (%d)
               --clean-seeds N   how many seeds the product as it is must pass before (%d)
-              --minutes M       how long the campaign of one bug may take (%d)
-              --at-once T       how many campaigns run at once, at most %d (%d)
+              --minutes M       how long the campaign or test of one bug may take (%d)
+              --at-once T       how many campaigns or tests run at once, at most %d (%d)
               --root DIR        the root of the repository (the working directory)
+              --test-class-path PATH  the class path of the tests of kv-tests (that of this program)
             """.formatted(SEEDS_DEFAULT, CLEAN_SEEDS_DEFAULT, MINUTES_DEFAULT, AT_ONCE_MAX, AT_ONCE_MAX);
     }
 
@@ -80,6 +87,13 @@ record MutantsOptions(
                 given.number("--minutes", MINUTES_DEFAULT, 1, MINUTES_MAX),
                 given.number("--at-once", AT_ONCE_MAX, 1, AT_ONCE_MAX),
                 given.has("--list"),
-                given.has("--unseen"));
+                given.has("--unseen"),
+                given.has("--campaign"),
+                given.text("--test-class-path", System.getProperty("java.class.path")));
+    }
+
+    /** Whether a bug is tried with its named test, and not with a campaign. */
+    boolean usesTest(Mutant mutant) {
+        return !campaign && !mutant.test().isEmpty();
     }
 }

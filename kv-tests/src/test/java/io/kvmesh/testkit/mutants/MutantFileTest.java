@@ -14,6 +14,7 @@ class MutantFileTest {
             # A remark.
             about: Counts
             about: one short.
+            test: CountTest#counts
             scenario: power
             reason: Only there does it matter.
             arguments: --threads  2
@@ -42,6 +43,7 @@ class MutantFileTest {
         assertThat(mutant.name()).isEqualTo("name");
         assertThat(mutant.about()).isEqualTo("Counts one short.");
         assertThat(mutant.scenario()).isEqualTo("power");
+        assertThat(mutant.test()).isEqualTo("CountTest#counts");
         assertThat(mutant.reason()).isEqualTo("Only there does it matter.");
         assertThat(mutant.arguments()).containsExactly("--threads", "2");
         assertThat(mutant.edits())
@@ -73,6 +75,7 @@ class MutantFileTest {
                 "file: A;find:;replace:;|b!the end comes before the change above is complete",
                 "about: x!needs a line 'about:' and at least one change",
                 "file: A;find:;|a;replace:;|b!needs a line 'about:' and at least one change",
+                "about: x;test: A;test: B;file: A;find:;|a;replace:;|b!must name one test as Class or Class#method",
                 "about: x;scenario: power;file: A;find:;|a;replace:;|b!must give a reason why it needs the scenario power",
             })
     void aWrongLineIsNamedWithItsRule(String text, String message) {

@@ -1,6 +1,7 @@
 package io.kvmesh.testkit.mutants;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
@@ -8,7 +9,6 @@ import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
@@ -41,14 +41,7 @@ class MutantsTest {
     @Tag("long")
     @Test
     void aChangeThatBreaksNothingSurvivesWhichIsAFailure(@TempDir Path root) throws Exception {
-        String file = "kv-embedded/src/main/java/io/kvmesh/ring/Token.java";
-        Files.createDirectories(root.resolve(file).getParent());
-        Files.copy(ROOT.resolve(file), root.resolve(file));
-        Files.createDirectories(Mutants.directory(root));
-        Files.writeString(
-                Mutants.directory(root).resolve("harmless.mutant"),
-                "about: Nothing.\nfile: " + file
-                        + "\nfind:\n|package io.kvmesh.ring;\nreplace:\n|package io.kvmesh.ring;");
+        plantHarmless(root, "", "");
 
         int status = run("--root", root.toString(), "--seeds", "1", "--clean-seeds", "0");
 
@@ -58,13 +51,63 @@ class MutantsTest {
                 .contains("RESULT mutants=1 caught=0 seeds_max=0 survivors=harmless");
     }
 
+    @Tag("long")
     @Test
-    void everyPlantedBugFitsTheSources() throws IOException {
-        List<Mutant> mutants = new ArrayList<>(MutantFile.readAll(Mutants.directory(ROOT)));
-        assertThat(mutants).hasSizeGreaterThanOrEqualTo(12);
-        mutants.addAll(MutantFile.readAll(Mutants.directory(ROOT).resolve(Mutants.UNSEEN)));
-        for (Mutant mutant : mutants) {
-            assertThat(PatchedClasses.patch(mutant, ROOT)).as(mutant.name()).isNotEmpty();
+    void aNamedTestCatchesItsBug() throws Exception {
+        int status = run("--unseen", "vote-not-saved");
+
+        assertThat(status).as("%s%s", out, err).isZero();
+        assertThat(text(out))
+                .contains("CAUGHT vote-not-saved test=PaxosAcceptorTest#aPromiseHoldsAfterARestart ")
+                .contains("RESULT mutants=1 caught=1 ");
+    }
+
+    @Test
+    void aBugWhoseNamedTestPassesSurvives(@TempDir Path root) throws Exception {
+        copy("kv-tests/src/test/java/io/kvmesh/testkit/mutants/MutantFileTest.java", root);
+        plantHarmless(root, "", "test: MutantFileTest#theGeneralCampaignIsTheDefault");
+
+        assertThat(run("--root", root.toString())).as("%s%s", out, err).isEqualTo(1);
+        assertThat(text(out)).contains("SURVIVED harmless test=MutantFileTest#", "survivors=harmless");
+    }
+
+    @ParameterizedTest
+    @CsvSource(
+            delimiter = '!',
+            value = {
+                "''!needs a line 'test:'",
+                "test: GoneTest!names the test GoneTest, which does not exist",
+                "test: MutantFileTest#gone!names the test MutantFileTest#gone, which does not exist",
+            })
+    void anUnseenBugMustNameATestThatExists(String line, String message, @TempDir Path root) throws Exception {
+        copy("kv-tests/src/test/java/io/kvmesh/testkit/mutants/MutantFileTest.java", root);
+        plantHarmless(root, Mutants.UNSEEN, line);
+
+        assertThat(run("--root", root.toString(), "--unseen")).isEqualTo(1);
+        assertThat(text(err)).contains(message);
+    }
+
+    @Test
+    void aTestThatIsSkippedOrBreaksOffIsNeitherACatchNorAPass() {
+        TestRun test = new TestRun(new NamedTest(ROOT, "SomeTest", ""), "", 1);
+
+        assertThatThrownBy(() -> test.parse(List.of(TestRun.RESULT + "passed=0 failed=0")))
+                .isInstanceOf(MutantException.class)
+                .hasMessageContaining("no test of SomeTest ran");
+        assertThatThrownBy(() -> test.parse(List.of(TestRun.FAILED + "one(): wrong")))
+                .isInstanceOf(MutantException.class)
+                .hasMessageContaining("ended without a result");
+    }
+
+    @Test
+    void everyPlantedBugFitsTheSourcesAndEveryUnseenOneNamesATest() throws IOException {
+        List<Mutant> seen = MutantFile.readAll(Mutants.directory(ROOT));
+        assertThat(seen).hasSizeGreaterThanOrEqualTo(12);
+        for (Mutant mutant : seen) {
+            Mutants.requireFit(mutant, ROOT, false);
+        }
+        for (Mutant mutant : MutantFile.readAll(Mutants.directory(ROOT).resolve(Mutants.UNSEEN))) {
+            Mutants.requireFit(mutant, ROOT, true);
         }
     }
 
@@ -93,6 +136,21 @@ class MutantsTest {
     void aWrongArgumentIsNamedWithItsRule(String arguments, String message) throws Exception {
         assertThat(run(arguments.split(" ", -1))).isEqualTo(2);
         assertThat(text(err)).contains(message).contains("usage: mutants");
+    }
+
+    private static void plantHarmless(Path root, String subdirectory, String header) throws IOException {
+        String file = "kv-embedded/src/main/java/io/kvmesh/ring/Token.java";
+        copy(file, root);
+        Files.writeString(
+                Files.createDirectories(Mutants.directory(root).resolve(subdirectory))
+                        .resolve("harmless.mutant"),
+                "about: Nothing.\n" + header + "\nfile: " + file
+                        + "\nfind:\n|package io.kvmesh.ring;\nreplace:\n|package io.kvmesh.ring;");
+    }
+
+    private static void copy(String file, Path root) throws IOException {
+        Files.createDirectories(root.resolve(file).getParent());
+        Files.copy(ROOT.resolve(file), root.resolve(file));
     }
 
     private int run(String... arguments) throws IOException, InterruptedException {

@@ -53,6 +53,7 @@ class PatchedClassesTest {
         Mutant twice = new Mutant(
                 "twice",
                 "about",
+                "",
                 "any",
                 "",
                 List.of(),
@@ -80,7 +81,7 @@ class PatchedClassesTest {
     @Test
     void aFileThatIsMissingMeansThatTheSourceMovedOn() {
         Mutant mutant =
-                new Mutant("gone", "about", "any", "", List.of(), List.of(new Edit("module/Gone.java", "a", "b")));
+                new Mutant("gone", "about", "", "any", "", List.of(), List.of(new Edit("module/Gone.java", "a", "b")));
         assertThatThrownBy(() -> PatchedClasses.compile(mutant, root, target))
                 .isInstanceOf(MutantException.class)
                 .hasMessageContaining("planted bug 'gone': the source moved on: there is no file")
@@ -105,6 +106,6 @@ class PatchedClassesTest {
     }
 
     private static Mutant mutant(String find, String replacement) {
-        return new Mutant("sum", "about", "any", "", List.of(), List.of(new Edit(FILE, find, replacement)));
+        return new Mutant("sum", "about", "", "any", "", List.of(), List.of(new Edit(FILE, find, replacement)));
     }
 }
