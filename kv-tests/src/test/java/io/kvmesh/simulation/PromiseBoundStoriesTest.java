@@ -31,7 +31,7 @@ class PromiseBoundStoriesTest {
         try (SimCluster cluster = SimCluster.of(3).seed(1).start()) {
             SimMember proposer = cluster.member(1);
             SimMember late = cluster.member(2);
-            late.clock().setOffset(Duration.ofSeconds(-60));
+            late.clock().setOffset(Duration.ofMinutes(-1));
             cluster.runFor(Duration.ofSeconds(10));
             cluster.members().forEach(member -> sums(member).merge("n", 1L, Long::sum));
             cluster.runFor(Duration.ofSeconds(5));

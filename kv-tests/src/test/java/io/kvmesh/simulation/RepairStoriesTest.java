@@ -16,12 +16,12 @@ import io.kvmesh.testkit.LinkSettings;
 import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.SimMember;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.UnaryOperator;
-import java.util.stream.Collectors;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -239,12 +239,13 @@ class RepairStoriesTest {
         map(0).set("k", "old");
         cluster.settle();
         List<String> replicaIds = cluster.member(0).store().admin().replicasOf("m", "k");
-        Map<Boolean, List<SimMember>> byRole = cluster.members().stream()
-                .collect(Collectors.partitioningBy(
-                        member -> replicaIds.contains(member.store().admin().nodeId())));
-        SimMember holder = byRole.get(false).get(0);
-        int coordinator = byRole.get(true).get(0).index();
-        SimMember target = byRole.get(true).get(1);
+        List<SimMember> others = new ArrayList<>(cluster.members());
+        others.removeIf(member -> replicaIds.contains(member.store().admin().nodeId()));
+        SimMember holder = others.get(0);
+        List<SimMember> replicas = new ArrayList<>(cluster.members());
+        replicas.remove(holder);
+        int coordinator = replicas.get(0).index();
+        SimMember target = replicas.get(1);
         target.stop();
         cluster.settle();
         map(coordinator).set("k", "hinted");
