@@ -35,7 +35,7 @@ final class Cluster {
     private long eventNumber;
 
     /** @param trace takes a line for all that happens; null for speed */
-    Cluster(int replicas, Scheduler scheduler, @Nullable List<String> trace) {
+    Cluster(int replicas, boolean twoDataCenters, Scheduler scheduler, @Nullable List<String> trace) {
         this.scheduler = scheduler;
         this.trace = trace;
         List<NodeId> ids = new ArrayList<>();
@@ -43,7 +43,7 @@ final class Cluster {
             ids.add(new NodeId(i));
         }
         List<NodeId> first = List.copyOf(ids.subList(0, replicas));
-        ring = new Ring(1, first, first);
+        ring = new Ring(1, first, first, twoDataCenters);
         for (NodeId id : ids) {
             members.add(new Member(this, id));
         }
@@ -54,7 +54,7 @@ final class Cluster {
     }
 
     void agreeOn(List<NodeId> replicas, List<NodeId> next) {
-        ring = new Ring(ring.epoch() + 1, replicas, next);
+        ring = new Ring(ring.epoch() + 1, replicas, next, false);
         trace(() -> "ring " + ring.epoch() + " is " + Text.of(replicas)
                 + (ring.isJoint() ? ", changing to " + Text.of(next) : ""));
     }

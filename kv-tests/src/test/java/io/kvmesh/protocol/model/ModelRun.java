@@ -12,9 +12,9 @@ import org.jspecify.annotations.Nullable;
  *
  * <ol>
  *   <li>The seed draws the number of replicas, the faults, the mix of calls, and how closely they follow each other.
- *   <li>Calls and faults begin at random times, and run until nothing is left to happen.
- *   <li>The faults end. A read, an append and another read follow one another, and must return.
- *   <li>{@link History} judges all calls.
+ *   <li>Calls begin at random times, or when another one ends. Most faults strike a replica just after a request.
+ *   <li>When nothing is left to happen the faults end. Then a read, an append and a read must return.
+ *   <li>{@link History} judges all calls. An {@link Auditor} has judged each reply of a replica.
  * </ol>
  */
 final class ModelRun {
@@ -28,20 +28,25 @@ final class ModelRun {
     private final RandomScheduler scheduler;
     private final Cluster cluster;
     private final Transfers transfers;
-    private final int calls;
+    private final List<Call.Kind> mix;
+    private final boolean usesAll;
     private final long windowNanos;
+    private int callsLeft;
+    private int faultsLeft = 30;
 
     ModelRun(Scenario scenario, long seed, @Nullable List<String> trace) {
         this.scenario = scenario;
         dice = new Dice(31 * seed + scenario.name().hashCode());
         faults = scenario.draw(dice);
-        replicas = dice.oneIn(3) ? 3 : dice.between(scenario == Scenario.ONE_DOWN ? 3 : 2, 5);
+        replicas = scenario.drawReplicas(dice);
         scheduler = new RandomScheduler(dice, faults, scenario.mustAllReturn());
-        cluster = new Cluster(replicas, scheduler, trace);
+        cluster = new Cluster(replicas, scenario == Scenario.TWO_DATA_CENTERS, scheduler, trace);
         transfers = new Transfers(cluster, dice, scheduler.unitNanos());
         scheduler.sendHintsTo(transfers::deliverHint);
-        calls = dice.between(4, 16);
-        windowNanos = (calls * scheduler.unitNanos()) << dice.between(0, 4);
+        mix = dice.any(MIXES);
+        usesAll = scenario != Scenario.ONE_DOWN && dice.oneIn(4);
+        callsLeft = dice.between(4, 16);
+        windowNanos = (callsLeft * scheduler.unitNanos()) << dice.between(0, 4);
         cluster.trace(() -> replicas + " replicas, faults " + faults);
     }
 
@@ -69,12 +74,19 @@ final class ModelRun {
     /** Throws if the run breaks a rule of {@link History}, or an invariant of the machines. */
     void run() {
         setUp();
-        List<Call.Kind> mix = dice.any(MIXES);
-        boolean usesAll = scenario != Scenario.ONE_DOWN && dice.oneIn(3);
-        atRandomTimes(calls, () -> call(dice.any(mix), usesAll));
-        for (Scenario.Fault fault : faults) {
-            atRandomTimes(dice.between(1, fault == Scenario.Fault.EVICTIONS ? 12 : 6), () -> inject(fault));
+        for (int i = dice.between(callsLeft / 2, callsLeft); i > 0; i--) {
+            cluster.after(dice.below(windowNanos), this::call);
         }
+        for (Scenario.Fault fault : faults) {
+            cluster.after(dice.below(windowNanos), () -> inject(fault, anyLiveMember()));
+        }
+        List<Scenario.Fault> kinds = List.copyOf(faults);
+        int faultOneIn = dice.any(List.of(2, 5, 15));
+        scheduler.afterEachRequest(replica -> {
+            if (!kinds.isEmpty() && replica.isUp() && dice.oneIn(faultOneIn) && faultsLeft-- > 0) {
+                inject(dice.any(kinds), replica);
+            }
+        });
         cluster.runUntilQuiet();
         int racing = calls().size();
         heal();
@@ -109,26 +121,26 @@ final class ModelRun {
         }
     }
 
-    private void atRandomTimes(int times, Runnable action) {
-        for (int i = 0; i < times; i++) {
-            cluster.after(dice.below(windowNanos), action);
+    private void call() {
+        if (callsLeft-- <= 0) {
+            return;
         }
-    }
-
-    private void call(Call.Kind kind, boolean usesAll) {
+        Call.Kind kind = dice.any(mix);
         Level level = usesAll && dice.oneIn(3) ? Level.ALL : Level.QUORUM;
         boolean mayBeWeak = kind == Call.Kind.SET || kind == Call.Kind.GET;
         if (faults.contains(Scenario.Fault.WEAK_LEVELS) && mayBeWeak && dice.oneIn(3)) {
             level = replicas >= 4 && !dice.oneIn(3) ? Level.TWO : Level.ONE;
             level = kind == Call.Kind.SET && dice.oneIn(6) ? Level.SLOPPY : level;
         }
-        anyLiveMember().call(kind, level);
+        Call call = anyLiveMember().call(kind, level);
+        if (dice.oneIn(2)) {
+            call.whenEnded = () -> cluster.after(0, this::call);
+        }
     }
 
-    private void inject(Scenario.Fault fault) {
-        Member member = anyLiveMember();
+    private void inject(Scenario.Fault fault, Member member) {
         switch (fault) {
-            case CLOCKS -> setClock(member);
+            case CLOCKS -> setClock(anyLiveMember());
             case SUSPICIONS -> suspect(member, dice.any(cluster.ring.all()));
             case CRASHES -> crash(member);
             case EVICTIONS -> member.replica.evict();

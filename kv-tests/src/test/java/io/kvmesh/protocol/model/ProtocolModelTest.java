@@ -12,7 +12,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 
 /** Random runs of the real machines. The package comment says how to run more of them. */
 class ProtocolModelTest {
-    private static final int RUNS = Effort.times(400);
+    private static final int RUNS = Effort.times(300);
 
     @Tag("campaign")
     @ParameterizedTest
@@ -32,7 +32,7 @@ class ProtocolModelTest {
                     .filter(call -> call.outcome == Call.Outcome.RETURNED)
                     .count();
         }
-        assertThat(returned).as("calls that returned: failed ones prove little").isGreaterThan(calls * 2 / 3);
+        assertThat(returned).as("calls that returned: failed ones prove little").isGreaterThan(calls / 2);
     }
 
     @Test

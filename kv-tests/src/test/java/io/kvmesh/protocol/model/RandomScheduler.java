@@ -10,7 +10,7 @@ import java.util.function.Consumer;
 
 /** Delays, loses and repeats messages by chance. Each direction of each link has a speed of its own. */
 final class RandomScheduler implements Scheduler {
-    private static final int MEMBERS_MAX = 8;
+    private static final int MEMBERS_MAX = 9;
     private static final int HINTS_MAX = 2;
 
     private final Dice dice;
@@ -21,6 +21,7 @@ final class RandomScheduler implements Scheduler {
     private final int lossOneIn;
     private final int stragglerOneIn;
     private Consumer<Request.Accept> hints = hint -> {};
+    private Consumer<Member> afterRequest = replica -> {};
     private boolean healed;
 
     RandomScheduler(Dice dice, Set<Scenario.Fault> faults, boolean mustAllReturn) {
@@ -28,8 +29,8 @@ final class RandomScheduler implements Scheduler {
         this.faults = faults;
         this.mustAllReturn = mustAllReturn;
         unitNanos = dice.any(List.of(100_000L, Cluster.MILLIS, 3 * Cluster.MILLIS));
-        lossOneIn = dice.any(List.of(4, 8, 25));
-        stragglerOneIn = dice.any(List.of(3, 8, 30));
+        lossOneIn = dice.any(List.of(5, 10, 30));
+        stragglerOneIn = dice.any(List.of(2, 3, 6, 20));
         int spread = dice.between(0, 4);
         for (int i = 0; i < linkNanos.length; i++) {
             linkNanos[i] = unitNanos << dice.between(0, spread);
@@ -43,6 +44,11 @@ final class RandomScheduler implements Scheduler {
 
     void sendHintsTo(Consumer<Request.Accept> receiver) {
         hints = receiver;
+    }
+
+    /** Faults that follow a request closely meet the short times in which they matter. */
+    void afterEachRequest(Consumer<Member> action) {
+        afterRequest = action;
     }
 
     /** From now on no message is lost. */
@@ -74,6 +80,9 @@ final class RandomScheduler implements Scheduler {
         cluster.after(delayNanos(message.from(), message.to), () -> {
             Reply reply = message.serve();
             cluster.after(delayNanos(message.to, message.from()), () -> message.answer(reply));
+            if (!healed) {
+                afterRequest.accept(message.to);
+            }
         });
     }
 

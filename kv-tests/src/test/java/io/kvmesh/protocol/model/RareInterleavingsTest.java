@@ -1,8 +1,10 @@
 package io.kvmesh.protocol.model;
 
 import static io.kvmesh.protocol.model.Call.Kind.APPEND;
+import static io.kvmesh.protocol.model.Call.Kind.GET;
 import static io.kvmesh.protocol.model.Call.Kind.PEEK;
 import static io.kvmesh.protocol.model.Call.Kind.SET;
+import static io.kvmesh.protocol.model.Call.Kind.SWAP;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.kvmesh.protocol.Acceptor;
@@ -98,6 +100,123 @@ class RareInterleavingsTest {
         story.deliverHints('B');
 
         assertThat(set.outcome).isEqualTo(Call.Outcome.UNKNOWN);
+        story.check();
+    }
+
+    /** The set that began last has the oldest timestamp, and reaches only the replica that promises last. */
+    @Test
+    void aProposalDoesNotBuildOnABaseThatBeganAfterItsPrepare() {
+        story.member('E').setClock(200);
+        Call append = story.begin('E', APPEND, "AB");
+        story.deliver('E', "A");
+        story.member('A').setClock(300);
+        story.call('A', SET, "AC");
+        story.begin('D', SET, "ABC");
+        story.deliver('D', "B");
+
+        story.finish(append, "ABC");
+
+        story.call('C', GET, "ABC");
+        story.check();
+    }
+
+    @Test
+    void aBlindBatchDoesNotMarkAsAppliedABaseThatBeganAfterItsPrepare() {
+        story.member('E').setClock(200);
+        story.member('E').suspected.add(story.member('C').id);
+        Call prepared = story.begin('E', SET, "AB");
+        story.deliver('E', "A");
+        story.member('A').setClock(300);
+        story.call('A', SET, "AC");
+        Call last = story.begin('D', SET, "ABC");
+        story.deliver('D', "B");
+        story.finish(prepared, "AB");
+
+        story.finish(last, "ABC");
+
+        assertThat(story.call('C', GET, "ABC").result).isEqualTo(last.letter);
+    }
+
+    @Test
+    void aSupersededProposalIsFoundInTheTable() {
+        Call swap = story.begin('D', SWAP, "AB");
+        story.deliver('D', "AB");
+        story.member('E').setClock(200);
+        story.call('E', SET, "ABC");
+        story.loseReplies('D', "AB");
+
+        story.finish(swap, "ABC");
+
+        assertThat(swap.result).as("the result of its first evaluation").isEmpty();
+        story.check();
+    }
+
+    /** Two of four replicas have a write that returned before the set began, and have told nothing of it yet. */
+    @Test
+    void aNewerCellDoesNotCountUnlessAQuorumHasToldItsVersions() {
+        Story four = new Story(4);
+        four.member('A').setClock(200);
+        four.finish(four.begin('A', SET, Level.TWO, "AB"), "AB");
+        four.member('C').setClock(900);
+        four.finish(four.begin('C', SET, Level.TWO, "CD"), "CD");
+        Call set = four.begin('E', SET, "ABCD");
+        four.deliver('E', "AB");
+
+        four.finish(set, "ABCD");
+
+        assertThat(four.call('A', GET, "ABCD").result).isEqualTo(set.letter);
+        four.check();
+    }
+
+    /** The table on C names a proposal that was never chosen, and the cell that a quorum has came without it. */
+    @Test
+    void aChosenBlindWriteDoesNotConfirmATableOnAMinority() {
+        Call append = story.begin('B', APPEND, "AB");
+        story.deliver('B', "ABA");
+        story.member('D').setClock(200);
+        Call swap = story.begin('D', SWAP, "BC");
+        story.deliver('D', "BCC");
+        story.member('E').setClock(300);
+        story.call('E', SET, "ABC");
+        story.refuse('D', "AB");
+        story.finish(swap, "BC");
+
+        story.finish(append, "AB");
+
+        story.check();
+    }
+
+    /** The batch leaves its call to a later one, while C still has the proposal that contains it. */
+    @Test
+    void aBatchThatChangesNothingOverwritesItsEarlierProposal() {
+        story.member('D').setClock(200);
+        Call append = story.begin('D', APPEND, "AB");
+        story.deliver('D', "ABC");
+        story.evaluateAsFewCallsAsPossible();
+        story.refuse('D', "AB");
+        story.refuse('D', "C");
+        story.deliver('D', "AB");
+
+        story.finish(append, "CA");
+
+        assertThat(story.call('A', GET, "ABC").result).isEqualTo(append.letter);
+        story.check();
+    }
+
+    @Test
+    void aNewReplicaKeepsOutWhatItsSourceHadPromisedToKeepOut() {
+        story.begin('D', SET, "ABC");
+        story.deliver('D', "A");
+        story.member('E').setClock(200);
+        Call append = story.begin('E', APPEND, "BC");
+        story.deliver('E', "BCB");
+        story.changeRing("ABC", "ABD", "ABCDE");
+        story.stream('C', 'D');
+        story.changeRing("ABD", "ABD", "ABCDE");
+
+        story.call('A', GET, "AD");
+        story.finish(append, "ABD");
+
         story.check();
     }
 

@@ -26,6 +26,7 @@ final class Replica {
             .orElseThrow();
 
     private final Member member;
+    private final Auditor auditor = new Auditor();
     private Acceptor acceptor = new Acceptor();
     private BallotBound bound = BallotBound.NONE;
     private @Nullable Cell cell;
@@ -62,14 +63,19 @@ final class Replica {
     private Reply prepare(Version ballot) {
         boolean isFarAhead = isFarAhead(ballot);
         bound = isFarAhead ? bound.withKey(KEY, ballot.timestampMicros()) : bound.withAll(ballot.timestampMicros());
-        return acceptor.prepare(KEY, ballot, isFarAhead, cell, nowNanos());
+        Reply reply = acceptor.prepare(KEY, ballot, isFarAhead, cell, nowNanos());
+        if (reply instanceof Reply.Promise promise) {
+            auditor.onPromise(ballot, promise);
+        }
+        return reply;
     }
 
     Reply.Voted accept(Request.Accept accept) {
         Reply.Voted voted = acceptor.accept(KEY, accept, Version.of(cell), nowNanos());
         if (voted.vote() == Reply.Vote.ACCEPTED || voted.vote() == Reply.Vote.SUPERSEDED) {
-            store(accept.cell());
+            store(accept.cell(), accept.kind() == Request.Kind.CHOSEN);
         }
+        auditor.onVote(accept, voted.vote());
         return voted;
     }
 
@@ -82,7 +88,7 @@ final class Replica {
     Acceptor.Copy copy(Cell copy, boolean confirmed) {
         Acceptor.Copy verdict = admit(copy.version(), confirmed);
         if (verdict == Acceptor.Copy.ADMITTED) {
-            store(copy);
+            store(copy, confirmed);
             acceptor.copied(KEY, copy.version());
         }
         member.trace(() -> "gets a copy of " + Text.of(copy) + ": " + Text.words(verdict));
@@ -98,9 +104,12 @@ final class Replica {
                 : acceptor.admitUnconfirmedCopy(KEY, version, nowNanos());
     }
 
-    private void store(Cell written) {
-        cell = cell == null ? written : Cell.newest(cell, written);
-        member.cluster.observer.onChange(member);
+    private void store(Cell written, boolean chosen) {
+        if (written.version().isNewerThan(Version.of(cell))) {
+            auditor.onStored(written.version(), chosen);
+            cell = written;
+            member.cluster.observer.onChange(member);
+        }
     }
 
     /** After a restart only the bound of this key covers a promise that lay far ahead. */

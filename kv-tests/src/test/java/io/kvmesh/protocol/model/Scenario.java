@@ -16,6 +16,8 @@ enum Scenario {
     /** Calls at all levels. */
     LEVELS,
     RING,
+    /** The faults of {@link #FORGETTING}, and calls that need a majority in each data centre. */
+    TWO_DATA_CENTERS,
     EVERYTHING;
 
     enum Fault {
@@ -29,6 +31,13 @@ enum Scenario {
         COPIES,
         WEAK_LEVELS,
         RING_CHANGES
+    }
+
+    int drawReplicas(Dice dice) {
+        if (this == TWO_DATA_CENTERS) {
+            return dice.between(4, 6);
+        }
+        return dice.oneIn(3) ? 3 : dice.between(this == ONE_DOWN ? 3 : 2, 5);
     }
 
     Set<Fault> draw(Dice dice) {
@@ -54,7 +63,8 @@ enum Scenario {
         return switch (fault) {
             case CLOCKS -> true;
             case LOSS, DUPLICATES, SUSPICIONS, HINTS -> !mustAllReturn();
-            case CRASHES, EVICTIONS -> this == FORGETTING || this == COPIES || this == EVERYTHING;
+            case CRASHES, EVICTIONS ->
+                this == FORGETTING || this == COPIES || this == TWO_DATA_CENTERS || this == EVERYTHING;
             case COPIES, WEAK_LEVELS, RING_CHANGES -> this == EVERYTHING;
         };
     }

@@ -31,9 +31,10 @@ final class Story implements Scheduler {
     private final Map<NodeId, String> askedFirst = new HashMap<>();
     private final List<Request.Accept> hints = new ArrayList<>();
     private long pauseNanos;
+    private boolean evaluatesFew;
 
     Story(int replicas) {
-        cluster = new Cluster(replicas, this, trace);
+        cluster = new Cluster(replicas, false, this, trace);
         cluster.members.forEach(member -> member.setClock(100));
         trace.clear();
     }
@@ -129,13 +130,17 @@ final class Story implements Scheduler {
         pauseNanos = millis * Cluster.MILLIS;
     }
 
+    void evaluateAsFewCallsAsPossible() {
+        evaluatesFew = true;
+    }
+
     void passMillis(long millis) {
         cluster.runFor(millis * Cluster.MILLIS);
     }
 
     /** Delivers all hints that any member has kept. */
     void deliverHints(char to) {
-        hints.forEach(replica(to)::takeHint);
+        hints.stream().distinct().forEach(replica(to)::takeHint);
         cluster.runFor(0);
     }
 
@@ -200,7 +205,7 @@ final class Story implements Scheduler {
 
     @Override
     public int evaluatedCalls(int min, int max) {
-        return max;
+        return evaluatesFew ? min : max;
     }
 
     @Override

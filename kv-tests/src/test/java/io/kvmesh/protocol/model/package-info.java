@@ -5,7 +5,8 @@
  * <p>{@link io.kvmesh.protocol.model.Member}, {@link io.kvmesh.protocol.model.Replica} and
  * {@link io.kvmesh.protocol.model.Driver} do what the machines expect of their drivers. A
  * {@link io.kvmesh.protocol.model.Scheduler} decides the rest. {@link io.kvmesh.protocol.model.ModelRun} draws calls
- * and faults from a seed, and {@link io.kvmesh.protocol.model.History} judges the calls.
+ * and faults from a seed, and {@link io.kvmesh.protocol.model.History} judges the calls. A
+ * {@link io.kvmesh.protocol.model.Story} scripts one run by hand.
  *
  * <p>A failing run prints its messages, its calls and the command that replays it. For more runs, under fresh seeds:
  *

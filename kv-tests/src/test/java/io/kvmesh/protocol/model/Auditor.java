@@ -1,0 +1,55 @@
+package io.kvmesh.protocol.model;
+
+import io.kvmesh.model.Version;
+import io.kvmesh.protocol.Reply;
+import io.kvmesh.protocol.Request;
+import java.util.HashSet;
+import java.util.Set;
+
+/**
+ * Remembers all that one replica has promised and stored, also across evictions and restarts, and holds its replies
+ * against that. A false reply spoils a history only after further coincidences.
+ */
+final class Auditor {
+    private final Set<Version> everStored = new HashSet<>();
+    private final Set<Version> blindWrites = new HashSet<>();
+    private Version promised = Version.NONE;
+
+    /** The highest proposal that the replica has stored or acknowledged. */
+    private Version proposed = Version.NONE;
+
+    void onPromise(Version ballot, Reply.Promise promise) {
+        check(ballot.isNewerThan(promised), "I1: a promise below an earlier one");
+        check(!proposed.isNewerThan(promise.table().ballot()), "I2: an older table passes for the latest");
+        promised = ballot;
+    }
+
+    /** @param chosen whether the cell may pass promises */
+    void onStored(Version version, boolean chosen) {
+        check(chosen || !promised.isNewerThan(version), "I1: a cell below a promise");
+        everStored.add(version);
+        proposed = version.isPlain() ? proposed : Version.max(proposed, version);
+    }
+
+    /** The replica may deny a blind write that reaches it for the second time: its sender allows for that. */
+    void onVote(Request.Accept accept, Reply.Vote vote) {
+        Version version = accept.cell().version();
+        boolean neverHad = vote == Reply.Vote.SUPERSEDED || vote == Reply.Vote.PREEMPTED;
+        check(vote != Reply.Vote.ACCEPTED || everStored.contains(version), "I3: a vote for a cell that was not stored");
+        if (accept.kind() == Request.Kind.BLIND && blindWrites.add(version) && neverHad) {
+            check(!everStored.contains(version), "I3: a replica denies a cell that it had");
+        }
+        if (accept.kind() != Request.Kind.CHOSEN && vote == Reply.Vote.SUPERSEDED) {
+            check(!promised.isNewerThan(version), "I3: a replica denies a promise");
+        }
+        if (accept.kind() == Request.Kind.PROPOSAL && vote == Reply.Vote.SUPERSEDED) {
+            proposed = Version.max(proposed, version);
+        }
+    }
+
+    private static void check(boolean condition, String broken) {
+        if (!condition) {
+            throw new AssertionError(broken);
+        }
+    }
+}
