@@ -275,7 +275,13 @@ public final class Acceptor {
         return Math.max(floorMicros(partition), of(highestMicros, partition));
     }
 
-    /** A new replica rejects all ballots up to the highest one that its source has promised, and lacks their tables. */
+    /**
+     * A new replica rejects all ballots up to the highest one that its source has promised, and lacks their tables. The
+     * driver has to cover that timestamp by the bound on disk.
+     *
+     * <p>A cell that the new replica accepted earlier may lie below those promises. Unless the sources have it too, it
+     * needs {@link #admitUnconfirmedCopy} before the new ring serves alone.
+     */
     public void inherit(int partition, long highestPromiseMicros) {
         floorsMicros = raise(floorsMicros, partition, highestPromiseMicros);
         inheritedMicros = raise(inheritedMicros, partition, highestPromiseMicros);

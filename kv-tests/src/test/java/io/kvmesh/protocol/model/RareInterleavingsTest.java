@@ -220,6 +220,21 @@ class RareInterleavingsTest {
         story.check();
     }
 
+    /** Without the repair, B and D would be a majority for the set, and the append on C would then replace it. */
+    @Test
+    void aCellThatANewReplicaAcceptedBeforeItInheritedAPromiseNeedsARepair() {
+        story.member('E').setClock(200);
+        story.begin('E', APPEND, "AC");
+        story.deliver('E', "ACC");
+        story.changeRing("ABC", "BCD", "ABCDE");
+        story.begin('A', SET, "ABCD");
+        story.deliver('A', "BD");
+
+        story.stream('A', 'D');
+
+        assertThat(story.replica('D').copy(story.cellOf('D'), false)).isEqualTo(Acceptor.Copy.STALLED);
+    }
+
     /** D has sent its set for the second time. A will accept it, B has a newer cell, and C has a higher promise. */
     private Call secondRoundOfASet() {
         story.member('E').setClock(200);

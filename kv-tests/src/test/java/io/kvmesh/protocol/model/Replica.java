@@ -96,7 +96,8 @@ final class Replica {
     }
 
     private Acceptor.Copy admit(Version version, boolean confirmed) {
-        if (!version.isNewerThan(Version.of(cell))) {
+        if (Version.of(cell).isNewerThan(version)
+                || (confirmed && Version.of(cell).equals(version))) {
             return Acceptor.Copy.ADMITTED;
         }
         return confirmed

@@ -6,8 +6,6 @@ import io.kvmesh.model.Version;
 import io.kvmesh.protocol.Acceptor;
 import io.kvmesh.protocol.Request;
 import java.util.ArrayList;
-import java.util.Collections;
-import java.util.Comparator;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -73,6 +71,7 @@ final class Transfers {
             } else if (repair.chosen != null) {
                 target.replica.takeHint(new Request.Accept(Request.Kind.CHOSEN, repair.chosen, null));
             }
+            target.replica.copy(offered, true);
             then.run();
         };
     }
@@ -124,7 +123,11 @@ final class Transfers {
             ringChanges = false;
             agreeOn(cluster.ring.next(), cluster.ring.next());
         });
-        Cell newest = Collections.max(cells, Comparator.comparing(Version::of));
+        // The new replica may have accepted its own cell below a promise that it had not inherited yet.
+        Cell newest = joining.replica.cell();
+        for (Cell cell : cells) {
+            newest = Version.of(cell).isNewerThan(Version.of(newest)) ? cell : newest;
+        }
         if (newest == null) {
             finish.run();
         } else {

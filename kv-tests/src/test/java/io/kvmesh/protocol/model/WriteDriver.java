@@ -195,7 +195,8 @@ final class WriteDriver extends Driver implements WriteEffects {
     }
 
     private void release(List<Call> left) {
-        if (!calls.get(0).isWeak()) {
+        // A weak read joins the queue too, where one replica is a majority.
+        if (!calls.get(0).isWeak() || isRepair(calls.get(0))) {
             member.onBatchEnded(left);
         }
     }
