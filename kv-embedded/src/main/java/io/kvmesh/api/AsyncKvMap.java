@@ -80,7 +80,10 @@ public interface AsyncKvMap<K, V> {
         throw new UnsupportedOperationException("this map knows no versions");
     }
 
-    /** As {@link KvMap#compute}. The function runs on a thread of the store, and must not wait for another call. */
+    /**
+     * As {@link KvMap#compute}. The function runs on a callback thread of the store, and must not wait for another
+     * call. The future fails with what the function throws.
+     */
     default CompletableFuture<@Nullable V> compute(
             K key, BiFunction<? super K, ? super @Nullable V, ? extends @Nullable V> function) {
         throw new UnsupportedOperationException("this map has no conditional calls");

@@ -25,12 +25,15 @@ import org.jspecify.annotations.Nullable;
  * <p>A call that failed with an exception whose {@link KvException#outcome()} is {@code UNKNOWN} may have taken effect,
  * or may take effect later.
  *
- * <p>The function of {@code compute}, {@code merge} and their like runs in the caller's thread, and again if others
- * have written the key meanwhile. What the method returns is what took effect, which need not be what the function
- * returned last. So it should do nothing but compute. It may read and write other keys; one that writes its own key
- * gets an {@link IllegalStateException}. What it throws is thrown to the caller, and nothing is written. It
- * may take longer than the operation timeout. Other callers of this member that change the same key wait for it, each
- * for its own timeout at most.
+ * <p>The function of {@code compute}, {@code merge} and their like runs in the caller's thread, and may take any time.
+ * Callers of one key are served in turn, on all members, and waiting for a function does not count against their
+ * operation timeout. So while nothing fails, the function of {@code computeIfAbsent} runs once for all of them.
+ *
+ * <p>A function can still run again: when a member fails, or when a write without a function has waited for half of
+ * the operation timeout and goes ahead. The method returns what took effect, which need not be what the function
+ * returned last. A function may read and write other keys. One that writes its own key gets an
+ * {@link IllegalStateException}, and one that waits for a function of its key in another thread waits for ever. What
+ * it throws is thrown to the caller, and nothing is written.
  *
  * <p>Iterators and streams of the views are weakly consistent: they show what is there all the time exactly once, and
  * what comes or goes meanwhile perhaps. {@code size}, {@code containsValue}, {@code equals} and {@code hashCode} walk

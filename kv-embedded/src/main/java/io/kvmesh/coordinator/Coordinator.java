@@ -3,20 +3,28 @@ package io.kvmesh.coordinator;
 import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.KeyInfo;
 import io.kvmesh.api.KvException;
+import io.kvmesh.api.OverloadedException;
+import io.kvmesh.api.ReadTimeoutException;
 import io.kvmesh.cache.HotKeyCache;
 import io.kvmesh.cache.HotKeys;
-import io.kvmesh.coordinator.ConditionalOperation.Where;
+import io.kvmesh.coordinator.UpdateOperation.Where;
+import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
+import io.kvmesh.model.KeyOfMap;
 import io.kvmesh.model.KeyOrder;
 import io.kvmesh.model.KeySpan;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
+import io.kvmesh.protocol.Request;
+import io.kvmesh.replica.KeyRequest;
 import io.kvmesh.replica.ManyKeys;
+import io.kvmesh.replica.Responder;
 import io.kvmesh.replica.RingFence;
 import io.kvmesh.replica.Settler;
+import io.kvmesh.replica.WriteKind;
 import io.kvmesh.runtime.Signal;
 import io.kvmesh.storage.Clearings;
 import java.time.Instant;
@@ -35,6 +43,8 @@ public final class Coordinator implements Settler {
     public static final int KEYS_READ_MAX = ManyKeys.KEYS_MAX;
 
     private final CoordinatorContext context;
+    private final KeyQueues queues;
+    private final LocalTurns turns;
     private final BulkCalls bulk;
     private final LoadShedder shedder;
     private final HotKeyCache cache;
@@ -45,13 +55,23 @@ public final class Coordinator implements Settler {
     public Coordinator(CoordinatorContext context) {
         this(
                 context,
+                new KeyQueues(
+                        context.replica().turns(),
+                        context.clock(),
+                        context.scheduler(),
+                        context.engine().generation(),
+                        context.operationTimeoutNanos()),
+                new LocalTurns(),
                 new BulkCalls(context),
                 new LoadShedder(context.clock(), context.messenger().limits().peerMessagesMax()));
     }
 
-    private Coordinator(CoordinatorContext context, BulkCalls bulk, LoadShedder shedder) {
+    private Coordinator(
+            CoordinatorContext context, KeyQueues queues, LocalTurns turns, BulkCalls bulk, LoadShedder shedder) {
+        this.queues = queues;
+        this.turns = turns;
         this.shedder = shedder;
-        this.context = context;
+        this.context = context.with(queues);
         this.bulk = bulk;
         this.cache = context.replica().cache();
         this.alone = context.isAlone();
@@ -60,7 +80,7 @@ public final class Coordinator implements Settler {
 
     /** One for atomic maps, which does not go on alone on the assumption that the other member has crashed. */
     public Coordinator certain() {
-        return new Coordinator(context.certain(), bulk, shedder);
+        return new Coordinator(context.certain(), queues, turns, bulk, shedder);
     }
 
     public BulkCalls bulk() {
@@ -100,7 +120,7 @@ public final class Coordinator implements Settler {
      * @param timeToLiveMicros how long the value is there; {@link Cell#NEVER} if that has no end
      * @param awaited whether this thread waits for the write next, so that the call may wait for the disk
      */
-    public WriteOperation write(
+    public Operation<Void> write(
             MapDescriptor map,
             Key key,
             byte @Nullable [] value,
@@ -112,11 +132,33 @@ public final class Coordinator implements Settler {
         if (!level.isMajority() && !wroteLoosely) {
             wroteLoosely = true;
         }
-        WriteOperation operation =
-                new WriteOperation(context, map, key, value, timeToLiveMicros, level, quorum, deadlineNanos);
-        operation.awaited = awaited;
-        operation.start();
-        return operation;
+        Step<Void> write = value == null ? Step.write(null, null) : Step.write(value, null, timeToLiveMicros);
+        if (alone) {
+            return writeAlone(map, key, write, level, awaited, deadlineNanos);
+        }
+        boolean sloppy = quorum == Quorum.SLOPPY || level == ConsistencyLevel.ANY;
+        // A level such as TWO may be a majority of this key's replicas, and a sloppy quorum may have no fallbacks.
+        if ((level.isMajority() && !sloppy)
+                || WriteDriver.plan(context, key, level, sloppy).quorum().isMajority()) {
+            return queues.add(QueuedCall.blind(context, map, key, level, write, deadlineNanos));
+        }
+        WeakWrite call = new WeakWrite(context, map, key, write, level, sloppy, deadlineNanos);
+        call.start();
+        return call;
+    }
+
+    private Operation<Void> writeAlone(
+            MapDescriptor map, Key key, Step<Void> write, ConsistencyLevel level, boolean awaited, long deadlineNanos) {
+        if (turns.isTaken(map.id(), key)) {
+            Where where = awaited ? Where.CALLER : Where.STORE;
+            LocalCas<Void> call =
+                    new LocalCas<>(context, turns, map, key, level, cell -> write, true, where, deadlineNanos);
+            call.start();
+            return call;
+        }
+        LocalWrite call = new LocalWrite(context, turns, map, key, write, level, awaited, deadlineNanos);
+        call.start();
+        return call;
     }
 
     /** Whether any write has asked less than a majority, so that only this member may have it. */
@@ -250,6 +292,25 @@ public final class Coordinator implements Settler {
         return operation;
     }
 
+    /**
+     * The living cell of a key, for an update that has nothing to do if there is one. A read needs no turn and leaves
+     * no promise. Fails as an update would. May read the disk.
+     */
+    public @Nullable Cell readBeforeChange(MapDescriptor map, Key key, ConsistencyLevel level) {
+        if (alone) {
+            Cell living = context.living(stored(map, key));
+            endCall();
+            return living;
+        }
+        try {
+            return readBlocking(map, key, level, deadlineFromNow()).await();
+        } catch (ReadTimeoutException e) {
+            OverloadedException overloaded = new OverloadedException(e.getMessage() + " Nothing was written.");
+            overloaded.initCause(e);
+            throw overloaded;
+        }
+    }
+
     /** Starts a read without ever reading the disk in the calling thread. */
     public ReadOperation readAsync(MapDescriptor map, Key key, ConsistencyLevel level, long deadlineNanos) {
         ReadOperation operation = new ReadOperation(context, map, key, level, deadlineNanos);
@@ -273,47 +334,30 @@ public final class Coordinator implements Settler {
     }
 
     /**
-     * Changes a key by what a function makes of its cell, atomically. The function runs in the thread that waits for
-     * the operation, again if others have written the key meanwhile. What it throws is thrown there, and nothing is
-     * written then.
+     * Applies an update to a key, atomically. The update runs in the thread that waits for the operation. What it
+     * throws is thrown there, and nothing is written then.
      *
-     * @param level how many replicas of the key must agree; in a store that is alone it does not matter
+     * @param level how many replicas of the key must agree; in a standalone store it does not matter
      */
     public <R> Operation<R> change(
-            MapDescriptor map,
-            Key key,
-            ConsistencyLevel level,
-            Function<@Nullable Cell, Step<R>> function,
-            long deadlineNanos) {
-        return context.isAlone()
-                ? changeAlone(map, key, function, true, deadlineNanos)
-                : changeInMesh(map, key, level, function, Where.CALLER, deadlineNanos);
+            MapDescriptor map, Key key, ConsistencyLevel level, Update<R> update, long deadlineNanos) {
+        return change(map, key, level, update, Where.CALLER, deadlineNanos);
     }
 
-    private <R> LoneChange<R> changeAlone(
-            MapDescriptor map,
-            Key key,
-            Function<@Nullable Cell, Step<R>> function,
-            boolean awaited,
-            long deadlineNanos) {
-        LoneChange<R> operation = new LoneChange<>(context, map, key, function, awaited, deadlineNanos);
-        operation.start();
-        return operation;
-    }
-
-    /** As {@link #change}, with a function that runs in a thread of the store. */
+    /** As {@link #change}, with an update that runs in a thread of the store. */
     public <R> Operation<R> changeAsync(
-            MapDescriptor map,
-            Key key,
-            ConsistencyLevel level,
-            Function<@Nullable Cell, Step<R>> function,
-            long deadlineNanos) {
-        if (context.isAlone()) {
-            LoneChange<R> operation = new LoneChange<>(context, map, key, function, false, deadlineNanos);
-            operation.startInBackground();
-            return operation;
+            MapDescriptor map, Key key, ConsistencyLevel level, Update<R> update, long deadlineNanos) {
+        return change(map, key, level, update, Where.STORE, deadlineNanos);
+    }
+
+    private <R> Operation<R> change(
+            MapDescriptor map, Key key, ConsistencyLevel level, Update<R> update, Where where, long deadlineNanos) {
+        if (alone) {
+            LocalCas<R> call = new LocalCas<>(context, turns, map, key, level, update, false, where, deadlineNanos);
+            call.start();
+            return call;
         }
-        return changeInMesh(map, key, level, function, Where.STORE, deadlineNanos);
+        return queues.add(QueuedCall.conditional(context, map, key, level, update, where, deadlineNanos));
     }
 
     /**
@@ -338,46 +382,44 @@ public final class Coordinator implements Settler {
 
     private Operation<Void> clear(MapDescriptor map, int partition, ConsistencyLevel level, long deadlineNanos) {
         Key key = Clearings.key(map.id(), partition);
-        Function<@Nullable Cell, Step<Void>> clearing = present -> {
+        Update<Void> clearing = present -> {
             Version before = Clearings.until(present);
             Version until = new Version(context.stamps().nextForOthers(true), context.self());
             return before != null && before.isNewerThan(until)
                     ? Step.keep(null)
                     : Step.write(Clearings.value(until), null);
         };
-        return context.isAlone()
-                ? changeAlone(Clearings.MAP, key, clearing, false, deadlineNanos)
-                : changeInMesh(Clearings.MAP, key, level, clearing, Where.ANYWHERE, deadlineNanos);
-    }
-
-    private <R> ConditionalOperation<R> changeInMesh(
-            MapDescriptor map,
-            Key key,
-            ConsistencyLevel level,
-            Function<@Nullable Cell, Step<R>> function,
-            Where where,
-            long deadlineNanos) {
-        ConditionalOperation<R> operation =
-                new ConditionalOperation<>(context, map, key, level, function, where, deadlineNanos);
-        operation.start();
-        return operation;
+        return change(Clearings.MAP, key, level, clearing, Where.INLINE, deadlineNanos);
     }
 
     @Override
     public void settle(MapDescriptor map, Key key, Cell candidate, Consumer<Boolean> listener) {
-        ConditionalOperation<Boolean> operation = new ConditionalOperation<>(
+        QueuedCall<Void> repair = QueuedCall.repair(
                 context.certain(),
                 map,
                 key,
                 ConsistencyLevel.EACH_QUORUM,
-                present -> present == null || candidate.version().isNewerThan(present.version())
-                        ? Step.take(candidate, true)
-                        : Step.keep(true),
-                Where.ANYWHERE,
+                candidate,
+                cell -> Step.keep(null),
                 deadlineFromNow());
-        operation.makeSettling();
-        operation.start();
-        operation.listen(() -> listener.accept(operation.failureNow() == null));
+        repair.listen(() -> {
+            Cell chosen = repair.chosen;
+            if (chosen != null) {
+                storeIfLeftOut(repair.key, chosen);
+            }
+            listener.accept(repair.failureNow() == null);
+        });
+        queues.add(repair);
+    }
+
+    /** A replica that does not count yet was not asked, and an old promise may keep a copy of the key out of it. */
+    private void storeIfLeftOut(KeyOfMap key, Cell chosen) {
+        ClusterView view = context.view().get();
+        int partition = key.key().partition();
+        if (view.holds(partition) && !view.counts(context.self(), partition)) {
+            Request.Accept accept = WriteKind.DECIDED.accept(chosen);
+            context.replica().accept(KeyRequest.bringing(context.self(), view.epoch(), key, accept), Responder.NONE);
+        }
     }
 
     /**

@@ -1,8 +1,6 @@
 package io.kvmesh.coordinator;
 
-import io.kvmesh.coordinator.Ballot.StampsAbove;
 import io.kvmesh.coordinator.Operation.OpenOperations;
-import io.kvmesh.coordinator.ReadOperation.BackgroundRepair;
 import io.kvmesh.hint.HintedHandoff;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.Cell;
@@ -12,6 +10,8 @@ import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.Version;
+import io.kvmesh.replica.KeyMessages;
+import io.kvmesh.replica.KeyService;
 import io.kvmesh.replica.PeerCall;
 import io.kvmesh.replica.PeerCall.RingNews;
 import io.kvmesh.replica.Replica;
@@ -35,6 +35,7 @@ import org.jspecify.annotations.Nullable;
  * @param view yields the newest view of the cluster, at the cost of a volatile read
  * @param replica this member as a replica, which it may be of any key
  * @param ringNews is told when a replica knows another state of the ring
+ * @param paxosRepair null until the {@link Coordinator} has taken the context
  * @param handoff takes the writes that replicas miss; null if there is nobody to miss any
  * @param syncsWrites whether replicas sync their log before they answer a write
  */
@@ -55,8 +56,9 @@ public record CoordinatorContext(
         SpeculativeDelay speculativeDelay,
         OpenOperations openOperations,
         StampsAbove stampsAbove,
-        KeyQueues keyQueues,
-        SharedWrites sharedWrites,
+        @Nullable PaxosRepair paxosRepair,
+        KeyService keyService,
+        FunctionScope functionScope,
         LongAdder readRepairs,
         long operationTimeoutNanos,
         @Nullable HintedHandoff handoff,
@@ -95,8 +97,9 @@ public record CoordinatorContext(
                         .orElseGet(SpeculativeDelay::followingReads),
                 new OpenOperations(),
                 new StampsAbove(engine.generation(), operationTimeoutNanos),
-                new KeyQueues(),
-                new SharedWrites(scheduler, operationTimeoutNanos),
+                null,
+                new KeyService(engine, stamps, scheduler, replica),
+                new FunctionScope(),
                 new LongAdder(),
                 operationTimeoutNanos,
                 null,
@@ -133,7 +136,21 @@ public record CoordinatorContext(
         }
     }
 
-    /** To ask members about a map. Who does not know it learns it; this member learns what they know of the ring. */
+    /** Whether a member is known to speak a protocol version with tables and turns. */
+    boolean knowsTables(NodeId member) {
+        return member.equals(self) || messenger.versionWith(member) >= KeyMessages.TABLES_VERSION;
+    }
+
+    KeyMessages.Form formFor(NodeId replica) {
+        return knowsTables(replica) ? KeyMessages.Form.VERSION_6 : KeyMessages.Form.VERSION_5;
+    }
+
+    /** The reason in the error of an operation that has reached its deadline. */
+    String timeIsOver() {
+        return "its time of " + operationTimeoutNanos / 1_000_000 + " ms is over";
+    }
+
+    /** A call to replicas of a map. A replica that lacks the map is sent its schema, and news of the ring are noted. */
     PeerCall newCall(MapDescriptor map, long deadlineNanos, PeerCall.Asker asker) {
         return new PeerCall(messenger, deadlineNanos, asker).teaching(map).telling(ringNews);
     }
@@ -162,16 +179,23 @@ public record CoordinatorContext(
 
     /** The same with a place for hints, and another way of answering writes. */
     public CoordinatorContext with(@Nullable HintedHandoff newHandoff, boolean newSyncsWrites) {
-        return with(view, newHandoff, newSyncsWrites);
+        return with(view, paxosRepair, newHandoff, newSyncsWrites);
+    }
+
+    CoordinatorContext with(PaxosRepair repair) {
+        return with(view, repair, handoff, syncsWrites);
     }
 
     /** The same for atomic maps: see {@link ClusterView#certain()}. */
     CoordinatorContext certain() {
-        return with(() -> view.get().certain(), handoff, syncsWrites);
+        return with(() -> view.get().certain(), paxosRepair, handoff, syncsWrites);
     }
 
     private CoordinatorContext with(
-            Supplier<ClusterView> newView, @Nullable HintedHandoff newHandoff, boolean newSyncsWrites) {
+            Supplier<ClusterView> newView,
+            @Nullable PaxosRepair newRepair,
+            @Nullable HintedHandoff newHandoff,
+            boolean newSyncsWrites) {
         return new CoordinatorContext(
                 self,
                 engine,
@@ -189,8 +213,9 @@ public record CoordinatorContext(
                 speculativeDelay,
                 openOperations,
                 stampsAbove,
-                keyQueues,
-                sharedWrites,
+                newRepair,
+                keyService,
+                functionScope,
                 readRepairs,
                 operationTimeoutNanos,
                 newHandoff,

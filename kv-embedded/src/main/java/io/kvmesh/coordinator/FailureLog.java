@@ -15,15 +15,15 @@ import io.kvmesh.replica.Refusal;
 import io.kvmesh.transport.Messenger.ReplyHandler.Failure;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Remembers why replicas did not serve an operation. Guarded by its own monitor: a reply adds to it while the deadline
- * describes it.
+ * Remembers why replicas did not serve an operation. Safe for any thread.
  */
 final class FailureLog {
-    private List<Entry> entries = List.of();
-    private @Nullable NodeId diskFailed;
+    private final List<Entry> entries = new CopyOnWriteArrayList<>();
+    private volatile @Nullable NodeId diskFailed;
 
     /** Asks replicas for an operation whose error lists, in parentheses, why each of them failed. */
     interface Asker extends PeerCall.Asker {
@@ -44,15 +44,12 @@ final class FailureLog {
         }
     }
 
-    synchronized void add(NodeId replica, @Nullable Refusal refusal, String text) {
-        if (entries.isEmpty()) {
-            entries = new ArrayList<>();
-        }
+    void add(NodeId replica, @Nullable Refusal refusal, String text) {
         entries.add(new Entry(replica, refusal, text));
     }
 
     /** The error for an operation of which nothing took effect. */
-    synchronized KvException nothingDone(String operation, ClusterView view) {
+    KvException nothingDone(String operation, ClusterView view) {
         String message = operation + describe(view);
         for (Entry entry : entries) {
             if (entry.refusal == Refusal.SPEC_MISMATCH) {
@@ -84,14 +81,14 @@ final class FailureLog {
     }
 
     /** Whether replicas failed, and all of them for the sake of their disks. Trying again is of no use then. */
-    synchronized boolean isOfDisks() {
+    boolean isOfDisks() {
         return !entries.isEmpty()
                 && entries.stream()
                         .allMatch(entry -> entry.refusal == Refusal.READ_ONLY || entry.replica.equals(diskFailed));
     }
 
     /** The disk of a replica has failed in the middle of this operation. */
-    synchronized void noteFailedDisk(NodeId replica) {
+    void noteFailedDisk(NodeId replica) {
         diskFailed = replica;
     }
 
@@ -100,7 +97,7 @@ final class FailureLog {
     }
 
     /** A text that names the replicas that failed, to be appended to a sentence; empty if none did. */
-    synchronized String describe(ClusterView view) {
+    String describe(ClusterView view) {
         StringBuilder text = new StringBuilder();
         for (Entry entry : entries) {
             text.append(text.length() == 0 ? "; failed: " : ", ")

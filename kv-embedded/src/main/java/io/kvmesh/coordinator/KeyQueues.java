@@ -1,78 +1,198 @@
 package io.kvmesh.coordinator;
 
+import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.membership.ClusterView;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.Key;
 import io.kvmesh.model.KeyOfMap;
-import java.util.ArrayDeque;
-import java.util.HashMap;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.Version;
+import io.kvmesh.protocol.Arbiter.Claim;
+import io.kvmesh.protocol.Quorum;
+import io.kvmesh.replica.KeyRequest;
+import io.kvmesh.replica.KeyService;
+import io.kvmesh.replica.TurnService;
+import io.kvmesh.runtime.Clock;
+import io.kvmesh.runtime.Job;
+import io.kvmesh.runtime.Lane;
+import io.kvmesh.runtime.Scheduler;
 import java.util.List;
-import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentSkipListMap;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.atomic.AtomicLongArray;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The changes that callers of this member make of the same keys at the same time. Guarded by its own monitor.
- *
- * <p>One of them leads: it has the replicas promise a ballot. The others wait, and take part in what it proposes. So
- * callers of one member are no rivals, and a key that all of them change costs one round for many.
+ * The {@link KeyQueue}s of a member, and what they share: the timer, the choice of arbiters, and the memory of which
+ * keys are contended. Safe for any thread.
  */
-final class KeyQueues {
-    private final Map<KeyOfMap, ArrayDeque<ConditionalOperation<?>>> waiting = new HashMap<>();
-    private long begun;
+final class KeyQueues implements PaxosRepair {
+    /** Between two ticks of a queue in which calls wait. */
+    private static final long TICK_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
 
-    /** Counts an operation that begins, of any key. What has a smaller number began earlier. */
-    synchronized long begin() {
-        return ++begun;
+    /** A key counts as contended until it is found free this long after another member last claimed it. */
+    private static final long CONTENDED_NANOS = TimeUnit.SECONDS.toNanos(1);
+
+    /** For so long a silent arbiter is passed over. By then the failure detector has taken over. */
+    private static final long SILENT_NANOS = TimeUnit.SECONDS.toNanos(5);
+
+    private static final int CONTENTION_BITS = 12;
+
+    /** A generation counts seconds, so the tickets of a run begin above those of all earlier runs. */
+    private static final int GENERATION_SHIFT = 28;
+
+    private final ConcurrentHashMap<KeyOfMap, KeyQueue> queues = new ConcurrentHashMap<>();
+    private final ConcurrentHashMap<NodeId, Long> silentUntilNanos = new ConcurrentHashMap<>();
+
+    /** By the hash of a key, when another member last claimed it; 0 if it is not contended. Collisions cost time. */
+    private final AtomicLongArray claimedNanos = new AtomicLongArray(1 << CONTENTION_BITS);
+
+    /** The queues that get ticks. The order makes a simulated run repeatable. */
+    private final ConcurrentSkipListMap<Long, KeyQueue> watched = new ConcurrentSkipListMap<>();
+
+    private final AtomicLong watches = new AtomicLong();
+
+    private final AtomicLong tickets;
+    private final TurnService turns;
+    private final Clock clock;
+    private final Scheduler scheduler;
+    private final long operationTimeoutNanos;
+    private final Job ticks;
+
+    /** @param generation of this run of the member, whose tickets replace those of earlier runs */
+    KeyQueues(TurnService turns, Clock clock, Scheduler scheduler, long generation, long operationTimeoutNanos) {
+        this.turns = turns;
+        this.clock = clock;
+        this.scheduler = scheduler;
+        this.operationTimeoutNanos = operationTimeoutNanos;
+        this.tickets = new AtomicLong(generation << GENERATION_SHIFT);
+        this.ticks = scheduler.job(Lane.CONTROL, "serving calls that wait for their turn", TICK_NANOS, this::tick);
+        turns.listen(this::onStatus);
     }
 
-    /** The number of the latest operation that has begun. */
-    synchronized long latestBegun() {
-        return begun;
-    }
-
-    /** Whether this one leads now; else it waits for its turn. */
-    synchronized boolean enter(KeyOfMap key, ConditionalOperation<?> operation) {
-        ArrayDeque<ConditionalOperation<?>> queue = waiting.get(key);
-        if (queue == null) {
-            waiting.put(key, new ArrayDeque<>(0));
-            return true;
+    /** Starts a call, and returns it. */
+    <R> QueuedCall<R> add(QueuedCall<R> call) {
+        while (call.queue == null) {
+            queues.computeIfAbsent(call.key, key -> new KeyQueue(this, key)).add(call);
         }
-        queue.add(operation);
-        return false;
+        return call;
     }
 
-    /** Takes the next one that waits, if it can take part in this change. */
-    synchronized @Nullable ConditionalOperation<?> next(KeyOfMap key, SharedChange change) {
-        ArrayDeque<ConditionalOperation<?>> queue = waiting.get(key);
-        while (queue != null && !queue.isEmpty()) {
-            ConditionalOperation<?> next = queue.peek();
-            if (!next.isDone() && !change.admits(next)) {
-                return null;
-            }
-            queue.poll();
-            if (!next.isDone()) {
-                return next;
+    @Override
+    public Operation<Cell> read(
+            CoordinatorContext context, MapDescriptor map, Key key, ConsistencyLevel level, long deadlineNanos) {
+        Update<Cell> read = cell -> Step.keep(context.living(cell));
+        return add(QueuedCall.repair(context, map, key, level, null, read, deadlineNanos));
+    }
+
+    /** Forgets a queue that has no calls. Called under its lock. */
+    void retire(KeyOfMap key, KeyQueue queue, long watchNumber) {
+        queues.remove(key, queue);
+        if (watchNumber != 0) {
+            watched.remove(watchNumber);
+        }
+    }
+
+    /** Gives a queue ticks until it retires with the number that this returns. Called under its lock. */
+    long watch(KeyQueue queue) {
+        long number = watches.incrementAndGet();
+        watched.put(number, queue);
+        ticks.runAfter(TICK_NANOS);
+        return number;
+    }
+
+    private long tick() {
+        List<KeyQueue> due = List.copyOf(watched.values());
+        long nowNanos = nowNanos();
+        due.forEach(queue -> queue.onTick(nowNanos));
+        return due.isEmpty() ? Job.WHEN_ASKED : TICK_NANOS;
+    }
+
+    void startElsewhere(Batch batch) {
+        Runnable start = () -> batch.start(KeyService.DiskAccess.ALLOWED);
+        if (!scheduler.offer(Lane.READ, start)) {
+            scheduler.schedule(Lane.READ, 0, start);
+        }
+    }
+
+    /** A ticket for the key of a call; null if it has no arbiter. */
+    @Nullable
+    Turn newTurn(QueuedCall<?> call) {
+        ClusterView view = call.context.view().get();
+        return newTurn(call.context, ReplicaPlan.ofWrite(view, call.key.key().partition(), call.level));
+    }
+
+    /** The arbiter is the first live replica that counts for the level, knows of turns, and has not been silent. */
+    @Nullable
+    Turn newTurn(CoordinatorContext context, ReplicaPlan plan) {
+        Quorum quorum = plan.quorum();
+        for (NodeId replica : quorum.list(quorum.voters() & quorum.live())) {
+            if (context.knowsTables(replica) && !isSilent(replica)) {
+                return new Turn(replica, tickets.incrementAndGet());
             }
         }
         return null;
     }
 
-    /** What these took part in did not take effect: they wait again, before all others. */
-    synchronized void putBack(KeyOfMap key, List<ConditionalOperation<?>> operations) {
-        ArrayDeque<ConditionalOperation<?>> queue = waiting.get(key);
+    private boolean isSilent(NodeId arbiter) {
+        Long untilNanos = silentUntilNanos.isEmpty() ? null : silentUntilNanos.get(arbiter);
+        if (untilNanos != null && nowNanos() - untilNanos >= 0) {
+            silentUntilNanos.remove(arbiter, untilNanos);
+            return false;
+        }
+        return untilNanos != null;
+    }
+
+    void noteSilent(NodeId arbiter, long nowNanos) {
+        silentUntilNanos.values().removeIf(untilNanos -> nowNanos - untilNanos >= 0);
+        silentUntilNanos.put(arbiter, nowNanos + SILENT_NANOS);
+    }
+
+    void send(KeyOfMap key, KeyRequest.TurnTag tag) {
+        turns.send(key, tag);
+    }
+
+    private void onStatus(NodeId arbiter, KeyOfMap key, long ticket, Claim ahead, Version stored) {
+        KeyQueue queue = queues.get(key);
         if (queue != null) {
-            for (int i = operations.size() - 1; i >= 0; i--) {
-                // It may wait already, if no ballot was proposed since it was last put back.
-                queue.remove(operations.get(i));
-                queue.addFirst(operations.get(i));
-            }
+            queue.onStatus(arbiter, ticket, ahead, stored);
+        } else {
+            send(key, new KeyRequest.TurnTag(arbiter, ticket, Claim.NONE));
         }
     }
 
-    /** The one that led is over. Returns who leads next; null if nobody waits. */
-    synchronized @Nullable ConditionalOperation<?> leave(KeyOfMap key) {
-        ArrayDeque<ConditionalOperation<?>> queue = waiting.get(key);
-        ConditionalOperation<?> next = queue == null ? null : queue.poll();
-        if (next == null) {
-            waiting.remove(key);
+    /** Whether the next batch of a key is to wait for the turn before it sends anything. */
+    boolean isContended(KeyOfMap key) {
+        return claimedNanos.get(slot(key)) != 0;
+    }
+
+    /** Another member claims a key. Blind writes make no key contended, or one retry would slow them all for good. */
+    void noteClaim(KeyOfMap key, Claim claim) {
+        if (claim.isAtLeast(Claim.CONDITIONAL)) {
+            claimedNanos.set(slot(key), nowNanos() | 1);
         }
-        return next;
+    }
+
+    /** This member got the turn of a key without waiting. */
+    void noteFree(KeyOfMap key) {
+        long sinceNanos = claimedNanos.get(slot(key));
+        if (sinceNanos != 0 && nowNanos() - sinceNanos > CONTENDED_NANOS) {
+            claimedNanos.compareAndSet(slot(key), sinceNanos, 0);
+        }
+    }
+
+    private static int slot(KeyOfMap key) {
+        return KeyOfMap.hash(key.map(), key.key()) >>> (Integer.SIZE - CONTENTION_BITS);
+    }
+
+    long nowNanos() {
+        return clock.monotonicNanos();
+    }
+
+    long operationTimeoutNanos() {
+        return operationTimeoutNanos;
     }
 }

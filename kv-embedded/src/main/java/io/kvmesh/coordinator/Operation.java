@@ -18,18 +18,12 @@ import org.jspecify.annotations.Nullable;
  * @param <R> the type of the result
  */
 public abstract class Operation<R> extends Signal {
-    /** A function is slow if it takes more than one of so many parts of the operation timeout. */
-    private static final int SLOW_PARTS = 4;
-
-    /** So many slow runs of a function are free. With more, others change the key faster than it can be computed. */
-    private static final int SLOW_RUNS_MAX = 8;
-
     final CoordinatorContext context;
 
-    /** Moves only for the time that a function of the caller has taken. */
+    /** Moves while the operation waits for a function of the application, or in a queue that advances. */
     volatile long deadlineNanos;
 
-    /** Its neighbours among the open ones, which guard both. */
+    /** Links in the list of open operations. Guarded by that list's lock. */
     @Nullable
     Operation<?> before;
 
@@ -41,11 +35,14 @@ public abstract class Operation<R> extends Signal {
 
     private @Nullable CallMeter meter;
     private long meterBegan;
-    private int slowRuns;
     private boolean done;
     private boolean open;
     private @Nullable R result;
     private @Nullable KvException failure;
+
+    /** What a function of the application has thrown. */
+    private @Nullable Throwable thrown;
+
     private @Nullable Runnable listener;
 
     Operation(CoordinatorContext context, long deadlineNanos) {
@@ -125,30 +122,13 @@ public abstract class Operation<R> extends Signal {
         listen(() -> runOnCallbackLane(() -> {
             try {
                 action.run();
-            } catch (RuntimeException | Error e) {
+            } catch (Exception | Error e) {
                 future.completeExceptionally(e);
             }
         }));
     }
 
-    /**
-     * Whether the function of the caller, which began then and has just returned, was slow. The operation gets that
-     * time in addition: the timeout bounds the wait for replicas, and a function may load a value from far away.
-     */
-    final boolean allowForSlowFunction(long beganNanos) {
-        long tookNanos = context.clock().monotonicNanos() - beganNanos;
-        if (tookNanos <= context.operationTimeoutNanos() / SLOW_PARTS) {
-            return false;
-        }
-        synchronized (this) {
-            if (slowRuns++ < SLOW_RUNS_MAX) {
-                deadlineNanos += tookNanos;
-            }
-        }
-        return true;
-    }
-
-    /** Fails the operation because its time is over. No effect once it is done. */
+    /** The deadline has come: fails the operation, or moves the deadline. No effect once it is done. */
     abstract void expire();
 
     abstract KvException interrupted(InterruptedException cause);
@@ -165,11 +145,16 @@ public abstract class Operation<R> extends Signal {
     }
 
     final void succeed(@Nullable R value) {
-        finish(value, null);
+        finish(value, null, null);
     }
 
     final void fail(KvException reason) {
-        finish(null, reason);
+        finish(null, reason, null);
+    }
+
+    /** Ends the operation with what its function has thrown, which the caller gets unchanged. */
+    final void throwToCaller(Throwable throwable) {
+        finish(null, null, throwable);
     }
 
     /** Runs once the result is there, on the thread that brought it. */
@@ -193,9 +178,17 @@ public abstract class Operation<R> extends Signal {
             if (failure != null) {
                 failure.fillInStackTrace();
                 throw failure;
+            } else if (thrown != null) {
+                Operation.<RuntimeException>rethrow(thrown);
             }
             return result;
         }
+    }
+
+    /** A function in Kotlin or Scala can throw a checked exception. */
+    @SuppressWarnings("unchecked")
+    private static <T extends Throwable> void rethrow(Throwable throwable) throws T {
+        throw (T) throwable;
     }
 
     final synchronized @Nullable KvException failureNow() {
@@ -216,7 +209,7 @@ public abstract class Operation<R> extends Signal {
         endWithStore();
     }
 
-    private void finish(@Nullable R value, @Nullable KvException reason) {
+    private void finish(@Nullable R value, @Nullable KvException reason, @Nullable Throwable throwable) {
         ending();
         Runnable toRun;
         boolean wasOpen;
@@ -227,6 +220,7 @@ public abstract class Operation<R> extends Signal {
             done = true;
             result = value;
             failure = reason;
+            thrown = throwable;
             toRun = listener;
             wasOpen = open;
         }

@@ -9,50 +9,39 @@ import io.kvmesh.api.StoreReadOnlyException;
 import io.kvmesh.api.UnavailableException;
 import io.kvmesh.api.WriteTimeoutException;
 import io.kvmesh.cache.HotKeyCache;
-import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
+import io.kvmesh.model.KeyOfMap;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
+import io.kvmesh.protocol.Machine;
+import io.kvmesh.protocol.ReadMachine;
+import io.kvmesh.protocol.Reply;
+import io.kvmesh.protocol.Round;
+import io.kvmesh.replica.KeyReply;
+import io.kvmesh.replica.KeyService;
 import io.kvmesh.replica.ReadLeases;
-import io.kvmesh.runtime.RandomSource;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
-/**
- * Reads the newest cell of one key. Guarded by its own monitor; the exchange with the replicas is a {@link ReadRound}.
- */
+/** Reads the newest living cell of one key with a {@link ReadMachine}, and fills the cache. Safe for any thread. */
 public final class ReadOperation extends Operation<Cell> {
-    private static final Logger LOG = LoggerFactory.getLogger(ReadOperation.class);
-
-    /** After so many rounds in which a replica did not take one and the same cell the replicas are asked to agree. */
-    private static final int STUCK_MAX = 3;
-
-    /**
-     * The same for rounds that find ever newer cells. A ballot would only make the writers of these take ballots, too.
-     */
-    private static final int CONTESTS_MAX = 16;
-
     private final MapDescriptor map;
     private final Key key;
     private final ConsistencyLevel level;
-    /** Whether all replicas are asked that may be, and nobody waits for the result. */
-    private final boolean inBackground;
 
-    private @Nullable ReadRound round;
-    private int contests;
-    private int stuck;
-    private @Nullable Version contested;
-    private boolean repairsTheRest;
+    /** Whether all live replicas are asked, and no caller waits for the result. */
+    private final boolean inBackground;
 
     /** Null if the result is not for the cache. Set before the start. */
     private @Nullable Filling filling;
+
+    /** Null before the start, and after an escalation. */
+    private volatile @Nullable ReadDriver driver;
 
     private record Filling(long ticket, long beganNanos, long beganMicros) {}
 
@@ -82,162 +71,51 @@ public final class ReadOperation extends Operation<Cell> {
                 context.clock().wallMicros());
     }
 
-    boolean wantsLease() {
+    /** @param mayBlock whether the calling thread may read the disk */
+    void start(boolean mayBlock) {
+        ReadDriver started = new ReadDriver(this);
+        driver = started;
+        started.beginRound(Version.NONE, mayBlock ? KeyService.DiskAccess.ALLOWED : KeyService.DiskAccess.FORBIDDEN);
+    }
+
+    private boolean wantsLease() {
         return filling != null && level.isMajority() && context.replica().usesLeases();
     }
 
-    /** The lease that a replica has given or renewed with its answer; null if it has not. */
-    HotKeyCache.@Nullable Lease onGrant(NodeId replica, ReadLeases.Grant grant) {
-        Filling fill = filling;
-        if (fill == null || grant.termNanos() <= 0) {
-            return null;
-        }
-        HotKeyCache.Lease lease = context.replica().cache().leaseOf(replica, grant.number());
-        lease.renew(fill.beganNanos, fill.beganMicros, grant.termNanos());
-        return lease;
-    }
-
-    /** @param mayBlock whether the calling thread may read the disk */
-    void start(boolean mayBlock) {
-        ReplicaPlan plan = plan();
-        if (plan.isPossible()) {
-            startRound(plan, mayBlock);
-        } else {
-            fail(plan.unavailable("read"));
-        }
-    }
-
-    /**
-     * The round failed because the ring is changing, and it is time to ask by the newest ring. False if too few
-     * replicas are alive for that now.
-     */
-    boolean beginAgain() {
-        if (isDone()) {
-            return true;
-        }
-        ReplicaPlan plan = plan();
-        if (!plan.isPossible()) {
-            return false;
-        }
-        try {
-            startRound(plan, false);
-        } catch (KvException e) {
-            fail(e);
-        }
-        return true;
-    }
-
-    private ReplicaPlan plan() {
-        ReplicaPlan plan = ReplicaPlan.ofRead(context.view().get(), key.partition(), level);
-        return inBackground ? plan.requiringAll() : plan;
-    }
-
-    private void startRound(ReplicaPlan plan, boolean mayBlock) {
-        List<NodeId> preferred = preference(plan);
-        ReadRound started =
-                new ReadRound(context, this, map, key, plan.epoch(), preferred, plan.groups(), plan.decides());
-        boolean chosen = !inBackground
-                && plan.hasMoreThanRequired()
-                && context.backgroundRepair().isNextChosen();
-        synchronized (this) {
-            round = started;
-            repairsTheRest = chosen;
-        }
-        started.start(mayBlock);
-    }
-
-    /**
-     * The round has the result. A value whose time is over is none.
-     *
-     * @param ownBy see {@link HotKeyCache.Entry#ownBy}
-     */
-    void onResult(@Nullable Cell cell, @Nullable RingEpoch ownBy, List<HotKeyCache.Lease> leases) {
+    /** @param ownBy see {@link HotKeyCache.Entry#ownBy} */
+    private void onResult(@Nullable Cell cell, @Nullable RingEpoch ownBy, List<HotKeyCache.Lease> leases) {
         Cell living = context.living(cell);
         if (living == null && level.isMajority() && !inBackground && context.hasJustEnded(cell)) {
-            settle();
+            readUnderBallot();
             return;
         }
         Filling fill = filling;
         if (fill != null && (!leases.isEmpty() || !wantsLease()) && !isExpired(cell, living)) {
-            context.replica()
-                    .cache()
-                    .put(
-                            map.id(),
-                            key,
-                            fill.ticket,
-                            new HotKeyCache.Entry(living, level, fill.beganNanos, ownBy, leases));
+            HotKeyCache.Entry entry = new HotKeyCache.Entry(living, level, fill.beganNanos, ownBy, leases);
+            context.replica().cache().put(map.id(), key, fill.ticket, entry);
         }
         succeed(living);
-        boolean more;
-        synchronized (this) {
-            more = repairsTheRest;
-            repairsTheRest = false;
-        }
-        if (more) {
-            repairTheRest();
-        }
     }
 
-    /**
-     * Some replica has something newer than the newest cell that was found, or has promised something higher. As a rule
-     * a write is just arriving, and the next round finds it everywhere. If not, the replicas are asked to agree.
-     */
-    void onContested(@Nullable Cell newest) {
-        if (isDone()) {
-            return;
-        }
-        boolean again;
-        synchronized (this) {
-            Version version = newest == null ? null : newest.version();
-            stuck = Objects.equals(version, contested) ? stuck + 1 : 1;
-            contested = version;
-            again = ++contests < CONTESTS_MAX && stuck < STUCK_MAX;
-        }
+    /** Has the replicas agree on the key, which also deletes a value that has just expired. */
+    private void readUnderBallot() {
+        driver = null;
         if (inBackground) {
             succeed(null);
-        } else if (!again) {
-            settle();
-        } else if (!beginAgain()) {
-            fail(plan().unavailable("read"));
+            return;
         }
-    }
-
-    private void settle() {
-        ConditionalOperation<Cell> settling = new ConditionalOperation<>(
-                context,
-                map,
-                key,
-                level,
-                cell -> Step.keep(context.living(cell)),
-                ConditionalOperation.Where.ANYWHERE,
-                deadlineNanos);
-        settling.makeSettling();
-        settling.start();
-        settling.listen(() -> {
-            KvException failure = settling.failureNow();
+        Operation<Cell> repair =
+                Objects.requireNonNull(context.paxosRepair()).read(context, map, key, level, deadlineNanos);
+        repair.listen(() -> {
+            KvException failure = repair.failureNow();
             if (failure == null) {
-                succeed(settling.resultNow());
+                succeed(repair.resultNow());
             } else if (failure instanceof WriteTimeoutException || failure instanceof OverloadedException) {
                 fail(new ReadTimeoutException(describe() + " was not read: " + failure.getMessage()));
             } else {
                 failRead(failure);
             }
         });
-    }
-
-    private void repairTheRest() {
-        long untilNanos = context.clock().monotonicNanos() + context.operationTimeoutNanos();
-        try {
-            new ReadOperation(context, map, key, level, untilNanos, true).start(false);
-        } catch (KvException e) {
-            LOG.debug("the other replicas of {} are not compared", key, e);
-        }
-    }
-
-    /** The round cannot get enough answers any more. */
-    void onImpossible(FailureLog failures) {
-        failRead(failures.nothingDone(
-                describe() + " cannot be read", context.view().get()));
     }
 
     private void failRead(KvException failure) {
@@ -249,23 +127,28 @@ public final class ReadOperation extends Operation<Cell> {
                         : failure);
     }
 
+    private void onFailure(Failure failure) {
+        if (failure.kind() == Failure.Kind.TIMEOUT) {
+            failAtDeadline(failure.details());
+        } else {
+            failRead(failure.notApplied("read", describe() + " cannot be read"));
+        }
+    }
+
     @Override
     void expire() {
-        if (isDone()) {
-            return;
+        ReadDriver running = driver;
+        if (running != null) {
+            running.expire();
         }
-        ReadRound expired;
-        synchronized (this) {
-            expired = round;
+        if (!isDone()) {
+            failAtDeadline("");
         }
-        ClusterView view = context.view().get();
-        String state = expired == null
-                ? ""
-                : (expired.ringWait.isWaiting() ? RingWait.CHANGING : "")
-                        + FailureLog.describeSilent(view, expired.unanswered())
-                        + expired.failures().describe(view);
+    }
+
+    private void failAtDeadline(String details) {
         fail(new ReadTimeoutException(describe() + " was not read within " + context.operationTimeoutNanos() / 1_000_000
-                + " ms" + state + ". Reading it again is safe."));
+                + " ms" + details + ". Reading it again is safe."));
     }
 
     @Override
@@ -278,59 +161,144 @@ public final class ReadOperation extends Operation<Cell> {
         return new StoreClosedException(describe() + " was not read: the store was closed");
     }
 
-    /**
-     * This member first, then those near it, and last those that were slow of late. The replicas of a hot key take
-     * turns.
-     */
-    private List<NodeId> preference(ReplicaPlan plan) {
-        List<NodeId> near;
-        if (plan.targets().contains(context.self())) {
-            near = plan.fromSelfOn();
-        } else {
-            boolean isHot = context.replica().cache().hotKeys().isHot(map.id(), key);
-            near = plan.nearFirst(isHot ? context.slowReplicas().nextTurn() : 0);
-        }
-        List<NodeId> preferred =
-                context.slowReplicas().ordered(near, context.clock().monotonicNanos());
-        int at = preferred.indexOf(context.self());
-        if (at <= 0) {
-            return preferred;
-        }
-        List<NodeId> ordered = new ArrayList<>(preferred);
-        ordered.remove(at);
-        ordered.add(0, context.self());
-        return ordered;
-    }
-
     private String describe() {
         return "key " + key + " of map '" + map.name() + "' at " + level;
     }
 
-    /** That a value is over depends on the clock, so it is not cached. */
+    /** Whether a value has expired. That depends on the clock, so it is not cached. */
     static boolean isExpired(@Nullable Cell stored, @Nullable Cell living) {
         return living == null && stored != null && !stored.isTombstone();
     }
 
-    /**
-     * Chooses the reads after which all replicas are compared, and those that are behind are repaired, while nobody
-     * waits. Safe for any thread.
-     *
-     * <p>It costs more than the read itself, so few are chosen: what a member missed is brought to it by other means,
-     * and what a read needs it repairs at once. This one finds what those missed, in keys that are read often.
-     */
-    static final class BackgroundRepair {
-        /** How many of a thousand reads are chosen. */
-        static final int CHOSEN_PER_MILLE = 10;
+    /** The driver of a read. It also collects the leases, and starts the comparison of the other replicas. */
+    private static final class ReadDriver extends Driver implements ReadMachine.ReadEffects {
+        private final ReadOperation read;
+        private final ReadMachine machine = new ReadMachine(this);
+        private volatile long beganNanos;
+        private volatile boolean hasSpareReplicas;
 
-        private final RandomSource random;
+        /** The lease of each reply; null if one came without, or a cell was written back. Guarded by the lock. */
+        private @Nullable List<HotKeyCache.Lease> leases;
 
-        /** @param random of this member */
-        BackgroundRepair(RandomSource random) {
-            this.random = random;
+        ReadDriver(ReadOperation read) {
+            super(read.context, read.map, new KeyOfMap(read.map.id(), read.key), read.deadlineNanos);
+            this.read = read;
+            this.leases = read.wantsLease() ? new ArrayList<>(2) : null;
         }
 
-        boolean isNextChosen() {
-            return random.nextInt(1_000) < CHOSEN_PER_MILLE;
+        @Override
+        Machine machine() {
+            return machine;
+        }
+
+        @Override
+        ReplicaPlan newPlan() {
+            ReplicaPlan plan = ReplicaPlan.ofRead(context.view().get(), read.key.partition(), read.level);
+            return read.inBackground ? plan.requiringAll() : plan;
+        }
+
+        @Override
+        Ballot newBallot(Version newerThan) {
+            return Ballot.NONE;
+        }
+
+        @Override
+        Round newRound(ReplicaPlan plan, Ballot ballot) {
+            long nowNanos = context.clock().monotonicNanos();
+            beganNanos = nowNanos;
+            hasSpareReplicas = plan.hasMoreThanRequired();
+            long hurryNanos = nowNanos + context.speculativeDelay().nanos();
+            return new Round(context.self(), plan.quorum(), order(plan, nowNanos), Version.NONE, true, hurryNanos);
+        }
+
+        /** This member first, then those near it, and last those that were slow. A hot key's replicas take turns. */
+        private List<NodeId> order(ReplicaPlan plan, long nowNanos) {
+            List<NodeId> near;
+            if (plan.targets().contains(context.self())) {
+                near = plan.fromSelfOn();
+            } else {
+                boolean isHot = context.replica().cache().hotKeys().isHot(map.id(), read.key);
+                near = plan.nearFirst(isHot ? context.slowReplicas().nextTurn() : 0);
+            }
+            List<NodeId> preferred = context.slowReplicas().ordered(near, nowNanos);
+            int at = preferred.indexOf(context.self());
+            if (at <= 0) {
+                return preferred;
+            }
+            List<NodeId> ordered = new ArrayList<>(preferred);
+            ordered.remove(at);
+            ordered.add(0, context.self());
+            return ordered;
+        }
+
+        @Override
+        public boolean wantsLease() {
+            return read.wantsLease();
+        }
+
+        @Override
+        public void onReply(ReplicaClient exchange, NodeId from, KeyReply reply) {
+            if (reply.reply() instanceof Reply.Value value
+                    && !value.version().equals(Version.NONE)
+                    && !context.stamps().isTooFarAhead(value.version().timestampMicros())) {
+                context.stamps().observe(value.version().timestampMicros());
+            }
+            if (wantsLease() && !(reply.reply() instanceof Reply.Failure)) {
+                // Before the machine can complete with this reply.
+                HotKeyCache.Lease lease = leaseOf(from, reply.lease());
+                feed(() -> noteLease(lease));
+            }
+            super.onReply(exchange, from, reply);
+        }
+
+        private HotKeyCache.@Nullable Lease leaseOf(NodeId replica, ReadLeases.Grant grant) {
+            Filling fill = read.filling;
+            if (fill == null || grant.termNanos() <= 0) {
+                return null;
+            }
+            HotKeyCache.Lease lease = context.replica().cache().leaseOf(replica, grant.number());
+            lease.renew(fill.beganNanos, fill.beganMicros, grant.termNanos());
+            return lease;
+        }
+
+        private void noteLease(HotKeyCache.@Nullable Lease lease) {
+            if (leases != null && lease != null) {
+                leases.add(lease);
+            } else {
+                leases = null;
+            }
+        }
+
+        @Override
+        public void complete(@Nullable Cell cell) {
+            List<HotKeyCache.Lease> held = leases == null ? List.of() : List.copyOf(leases);
+            RingEpoch ownBy =
+                    newest().hasAskedOthers() ? null : newest().quorum().epoch();
+            later(() -> {
+                if (ownBy == null) {
+                    context.speculativeDelay().record(context.clock().monotonicNanos() - beganNanos);
+                }
+                read.onResult(cell, ownBy, held);
+                if (hasSpareReplicas && context.backgroundRepair().isNextChosen()) {
+                    long untilNanos = context.clock().monotonicNanos() + context.operationTimeoutNanos();
+                    new ReadOperation(context, map, read.key, read.level, untilNanos, true).start(false);
+                }
+            });
+        }
+
+        @Override
+        public void escalate() {
+            later(read::readUnderBallot);
+        }
+
+        @Override
+        boolean mayHaveApplied() {
+            return false;
+        }
+
+        @Override
+        void onFailure(Failure failure) {
+            read.onFailure(failure);
         }
     }
 }

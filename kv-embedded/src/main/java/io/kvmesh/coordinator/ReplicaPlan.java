@@ -6,6 +6,7 @@ import io.kvmesh.hint.StandIns;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
+import io.kvmesh.protocol.Quorum;
 import io.kvmesh.ring.Ring;
 import io.kvmesh.ring.RingMember;
 import java.util.ArrayList;
@@ -13,7 +14,6 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
 import java.util.TreeMap;
-import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -37,13 +37,21 @@ final class ReplicaPlan {
     private final List<NodeId> targets;
     private final StandIns standIns;
 
+    /** See {@link Quorum#joint}. */
+    private final boolean joint;
+
+    /** Null until it is asked for. Threads that race make the same. */
+    private @Nullable Quorum quorum;
+
     /** @param replicas all that are asked if they are alive; those of the groups are among them */
     private ReplicaPlan(
             ClusterView view,
             ConsistencyLevel level,
             List<NodeId> replicas,
             List<ReplicaGroup> groups,
+            boolean joint,
             StandIns standIns) {
+        this.joint = joint;
         this.view = view;
         this.level = level;
         this.replicas = replicas;
@@ -71,6 +79,7 @@ final class ReplicaPlan {
                 level,
                 all.replicas,
                 Stream.concat(all.groups.stream(), counting.groups.stream()).toList(),
+                true,
                 standIns);
     }
 
@@ -85,7 +94,7 @@ final class ReplicaPlan {
         List<NodeId> replicas = ring.replicasOf(partition);
         List<ReplicaGroup> groups = groupsOf(level, ring, partition, dataCenterToRead(view));
         if (other == null || other.replicasOf(partition).equals(replicas)) {
-            return new ReplicaPlan(view, level, replicas, groups, standIns);
+            return new ReplicaPlan(view, level, replicas, groups, false, standIns);
         }
         List<ReplicaGroup> both = new ArrayList<>(groups);
         for (ReplicaGroup group : groupsOf(level, other, partition, here)) {
@@ -94,17 +103,17 @@ final class ReplicaPlan {
                 both.add(group);
             }
         }
-        return new ReplicaPlan(view, level, union(replicas, other.replicasOf(partition)), both, standIns);
+        return new ReplicaPlan(view, level, union(replicas, other.replicasOf(partition)), both, true, standIns);
     }
 
     /** Only those replicas are asked that count for the level. */
     static ReplicaPlan ofRead(ClusterView view, int partition, ConsistencyLevel level) {
         if (level.isMajority()) {
             ReplicaPlan plan = ofWrite(view, partition, level);
-            return new ReplicaPlan(view, level, unionOf(plan.groups), plan.groups, StandIns.NONE);
+            return new ReplicaPlan(view, level, unionOf(plan.groups), plan.groups, plan.joint, StandIns.NONE);
         }
         List<ReplicaGroup> groups = groupsOf(level, view.counting(), partition, dataCenterToRead(view));
-        return new ReplicaPlan(view, level, unionOf(groups), groups, StandIns.NONE);
+        return new ReplicaPlan(view, level, unionOf(groups), groups, false, StandIns.NONE);
     }
 
     private static List<NodeId> unionOf(List<ReplicaGroup> groups) {
@@ -156,11 +165,20 @@ final class ReplicaPlan {
         return standIns;
     }
 
-    /** Counts the answers of this plan's replicas. */
-    QuorumTracker newTracker() {
-        return standIns.isEmpty()
-                ? new QuorumTracker(targets, alive)
-                : QuorumTracker.withStandIns(replicas, targets, groups);
+    /** This plan as the machines see it. */
+    Quorum quorum() {
+        Quorum known = quorum;
+        if (known == null) {
+            Quorum.Group[] sets = new Quorum.Group[groups.size()];
+            for (int i = 0; i < sets.length; i++) {
+                ReplicaGroup group = groups.get(i);
+                sets[i] = new Quorum.Group(Quorum.setOf(replicas, group.replicas()), group.required());
+            }
+            known = new Quorum(
+                    epoch(), replicas, Quorum.setOf(replicas, targets), List.of(sets), joint, !standIns.isEmpty());
+            quorum = known;
+        }
+        return known;
     }
 
     /** Whether there are targets that the level can do without. */
@@ -175,17 +193,17 @@ final class ReplicaPlan {
     /** The same targets, of which each must answer. */
     ReplicaPlan requiringAll() {
         return new ReplicaPlan(
-                view, level, targets, List.of(new ReplicaGroup(targets, Math.max(1, targets.size()))), StandIns.NONE);
+                view,
+                level,
+                targets,
+                List.of(new ReplicaGroup(targets, Math.max(1, targets.size()))),
+                false,
+                StandIns.NONE);
     }
 
     /** The state of the ring that the replicas were chosen by. */
     RingEpoch epoch() {
         return view.epoch();
-    }
-
-    /** Alive or not. */
-    List<NodeId> allReplicas() {
-        return replicas;
     }
 
     /** All replicas that are alive, once each. */
@@ -282,48 +300,6 @@ final class ReplicaPlan {
     boolean isSatisfiedBy(NodeId replica) {
         for (ReplicaGroup group : alive) {
             if (!group.isSatisfiedBy(replica)) {
-                return false;
-            }
-        }
-        return true;
-    }
-
-    /** Whether the replicas for which this holds satisfy the level. */
-    boolean isSatisfiedByThose(Predicate<NodeId> condition) {
-        return groups.stream()
-                .allMatch(group -> group.replicas().stream().filter(condition).count() >= group.required());
-    }
-
-    /** Whether the other replicas that are alive can satisfy the level without this one. */
-    boolean isPossibleWithout(NodeId replica) {
-        for (ReplicaGroup group : alive) {
-            int others = group.replicas().size() - (group.replicas().contains(replica) ? 1 : 0);
-            if (others < group.required()) {
-                return false;
-            }
-        }
-        return true;
-    }
-
-    /** Whether what is written so is decided: more than half of the replicas of each group have it then. */
-    boolean decides() {
-        if (!standIns.isEmpty()) {
-            return false;
-        }
-        for (ReplicaGroup group : groups) {
-            if (2 * group.required() <= group.replicas().size()) {
-                return false;
-            }
-        }
-        return true;
-    }
-
-    /** Whether each majority of the replicas, alive or not, has one for which this holds: of every group. */
-    boolean isBlockedBy(Predicate<NodeId> condition) {
-        for (ReplicaGroup group : groups) {
-            int size = group.replicas().size();
-            long there = group.replicas().stream().filter(condition).count();
-            if (there < size - size / 2) {
                 return false;
             }
         }

@@ -14,33 +14,29 @@ public final class Step<R> {
     private final byte @Nullable [] value;
     private final long timeToLiveMicros;
     private final @Nullable R result;
-    /** What is taken as it is. */
-    private final @Nullable Cell cell;
+    private final @Nullable Exception thrown;
 
-    private Step(Cell cell, @Nullable R result) {
-        this.writes = true;
-        this.value = null;
-        this.timeToLiveMicros = Cell.NEVER;
-        this.result = result;
-        this.cell = cell;
-    }
-
-    private Step(boolean writes, byte @Nullable [] value, long timeToLiveMicros, @Nullable R result) {
+    private Step(
+            boolean writes,
+            byte @Nullable [] value,
+            long timeToLiveMicros,
+            @Nullable R result,
+            @Nullable Exception thrown) {
         this.writes = writes;
         this.value = value;
         this.timeToLiveMicros = timeToLiveMicros;
         this.result = result;
-        this.cell = null;
+        this.thrown = thrown;
     }
 
     /** Nothing is written. */
     public static <R> Step<R> keep(@Nullable R result) {
-        return new Step<>(false, null, Cell.NEVER, result);
+        return new Step<>(false, null, Cell.NEVER, result, null);
     }
 
     /** The value's bytes take the place of what is there; null deletes it. */
     public static <R> Step<R> write(byte @Nullable [] value, @Nullable R result) {
-        return new Step<>(true, value, Cell.NEVER, result);
+        return new Step<>(true, value, Cell.NEVER, result, null);
     }
 
     /**
@@ -49,12 +45,17 @@ public final class Step<R> {
      * @param timeToLiveMicros how long the value is there; {@link Cell#NEVER} if that has no end
      */
     public static <R> Step<R> write(byte[] value, @Nullable R result, long timeToLiveMicros) {
-        return new Step<>(true, value, timeToLiveMicros, result);
+        return new Step<>(true, value, timeToLiveMicros, result, null);
     }
 
-    /** The content of a cell takes the place of what is there, and expires when that does. */
-    static <R> Step<R> take(Cell cell, @Nullable R result) {
-        return new Step<>(cell, result);
+    /** Nothing is written, and the caller gets an exception. */
+    static <R> Step<R> throwing(Exception thrown) {
+        return new Step<>(false, null, Cell.NEVER, null, thrown);
+    }
+
+    @Nullable
+    Exception thrown() {
+        return thrown;
     }
 
     boolean writes() {
@@ -68,9 +69,6 @@ public final class Step<R> {
 
     /** @param nowMicros from when on the time of the value counts */
     Cell cell(Version version, long nowMicros) {
-        if (cell != null) {
-            return cell.withVersion(version);
-        }
         return value == null ? Cell.tombstone(version) : Cell.living(value, version, nowMicros, timeToLiveMicros);
     }
 }

@@ -1,6 +1,7 @@
 /**
- * The coordinator's side of a request: {@link io.kvmesh.coordinator.Coordinator} starts reads and writes of one key,
- * each a small state machine that counts the answers of replicas with a quorum tracker.
+ * The coordinator's side of a call. {@link io.kvmesh.coordinator.Coordinator} starts it. A write waits in the
+ * {@code KeyQueue} of its key for a {@code Batch}. A {@code Driver} runs a machine of {@code io.kvmesh.protocol}, and a
+ * {@code ReplicaClient} carries its requests. A standalone store uses {@code LocalWrite} and {@code LocalCas} instead.
  */
 @NullMarked
 package io.kvmesh.coordinator;

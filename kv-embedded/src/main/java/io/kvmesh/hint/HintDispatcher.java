@@ -6,20 +6,23 @@ import io.kvmesh.hint.HintReplay.Outcome;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.metadata.Hint;
 import io.kvmesh.metadata.HintStoreException;
+import io.kvmesh.model.KeyOfMap;
 import io.kvmesh.model.MapDescriptor;
-import io.kvmesh.model.Mutation;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
-import io.kvmesh.model.Version;
+import io.kvmesh.protocol.Reply;
 import io.kvmesh.replica.HintMessages;
+import io.kvmesh.replica.KeyReply;
+import io.kvmesh.replica.KeyRequest;
 import io.kvmesh.replica.PeerCall;
 import io.kvmesh.replica.Refusal;
 import io.kvmesh.replica.Replica;
 import io.kvmesh.replica.ReplicaMessages;
 import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
+import io.kvmesh.replica.Responder;
 import io.kvmesh.replica.RingFence.Verdict;
 import io.kvmesh.replica.Settler;
-import io.kvmesh.replica.Vote;
+import io.kvmesh.replica.WriteKind;
 import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
@@ -174,7 +177,7 @@ final class HintDispatcher implements HintReplay.Replays {
             listener.accept(Outcome.DELIVERED);
             return;
         }
-        Vote vote = hint.decided() ? Vote.DECIDED : Vote.LATE;
+        WriteKind kind = hint.decided() ? WriteKind.DECIDED : WriteKind.LATE;
         try {
             new PeerCall(messenger, clock.monotonicNanos() + ANSWER_NANOS, new HeirsAnswer(listener))
                     .teaching(map)
@@ -182,7 +185,7 @@ final class HintDispatcher implements HintReplay.Replays {
                             List.of(heir),
                             Verb.HINTED_HANDOFF,
                             HintMessages.requestBytes(hint.key(), hint.cell()),
-                            to -> HintMessages.putRequest(to, map, hint.key(), hint.target(), hint.cell(), vote));
+                            to -> HintMessages.putRequest(to, map, hint.key(), hint.target(), hint.cell(), kind));
         } catch (KvException e) {
             LOG.debug("A hint for {} cannot be handed on now", hint.target(), e);
             listener.accept(Outcome.UNANSWERED);
@@ -253,7 +256,7 @@ final class HintDispatcher implements HintReplay.Replays {
      * Sends one hint to its recipients, as any write of a replica, and tells once what became of it. Guarded by its own
      * monitor.
      */
-    private final class Delivery implements PeerCall.Asker, Replica.VoteCallback {
+    private final class Delivery implements PeerCall.Asker, Responder {
         private final Hint hint;
         private final MapDescriptor map;
         private final RingEpoch epoch;
@@ -285,11 +288,12 @@ final class HintDispatcher implements HintReplay.Replays {
                 int bytes = ReplicaMessages.headBytes(hint.key()) + ReplicaMessages.writeBytes(hint.cell());
                 call.ask(others, Verb.REPLICA_WRITE, bytes, request -> {
                     ReplicaMessages.putHead(request, epoch, map, hint.key());
-                    ReplicaMessages.putWrite(request, hint.cell(), vote());
+                    ReplicaMessages.putWrite(request, hint.cell(), kind());
                 });
             }
             if (isForSelf) {
-                replica.vote(epoch, new Mutation(map.id(), hint.key(), hint.cell()), vote(), this);
+                KeyOfMap key = new KeyOfMap(map.id(), hint.key());
+                replica.accept(KeyRequest.bringing(self, epoch, key, kind().accept(hint.cell())), this);
             }
         }
 
@@ -297,18 +301,18 @@ final class HintDispatcher implements HintReplay.Replays {
          * A plain write keeps its version whatever was promised. Settled under a new one, it would hide a later write
          * at ONE that only an absent replica has.
          */
-        private Vote vote() {
-            return hint.decided() || hint.cell().version().isPlain() ? Vote.DECIDED : Vote.LATE;
+        private WriteKind kind() {
+            return hint.decided() || hint.cell().version().isPlain() ? WriteKind.DECIDED : WriteKind.LATE;
         }
 
         @Override
-        public void onWritten(@Nullable Version newer) {
-            acknowledged(self);
-        }
-
-        @Override
-        public void onForbidden(Version greatest) {
-            settle();
+        public void onReply(KeyReply reply) {
+            if (reply.reply() instanceof Reply.Voted voted
+                    && (voted.vote() == Reply.Vote.ACCEPTED || voted.vote() == Reply.Vote.SUPERSEDED)) {
+                acknowledged(self);
+            } else {
+                settle();
+            }
         }
 
         @Override

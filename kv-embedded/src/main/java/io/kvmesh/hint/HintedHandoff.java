@@ -22,7 +22,7 @@ import io.kvmesh.replica.Replica;
 import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.replica.Replies;
 import io.kvmesh.replica.Settler;
-import io.kvmesh.replica.Vote;
+import io.kvmesh.replica.WriteKind;
 import io.kvmesh.ring.Ring;
 import io.kvmesh.ring.RingState;
 import io.kvmesh.runtime.Clock;
@@ -268,7 +268,7 @@ public final class HintedHandoff {
         } else if (!asked.isOf(known)) {
             Replies.refuse(
                     request, Refusal.SPEC_MISMATCH, "map '" + known.name() + "' exists with other keys or values");
-        } else if (asked.vote().kind() == Vote.Kind.PLAIN && stamps.isTooFarAhead(stampMicros)) {
+        } else if (asked.kind() == WriteKind.PLAIN && stamps.isTooFarAhead(stampMicros)) {
             // The target cannot refuse it later: it takes every hint, as others have the version by then.
             Replies.refuse(
                     request,
@@ -276,7 +276,7 @@ public final class HintedHandoff {
                     "the stamp of the hint lies " + stamps.aheadMicros(stampMicros) / 1_000
                             + " ms ahead of this member's clock");
         } else {
-            boolean decided = asked.vote().kind() == Vote.Kind.DECIDED;
+            boolean decided = asked.kind() == WriteKind.DECIDED;
             keep(asked.target(), known, asked.key(), asked.cell(), decided, new ReplyToKeeping(request));
         }
     }

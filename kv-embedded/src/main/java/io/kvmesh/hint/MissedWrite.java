@@ -12,7 +12,7 @@ import io.kvmesh.replica.HintMessages;
 import io.kvmesh.replica.PeerCall;
 import io.kvmesh.replica.Refusal;
 import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
-import io.kvmesh.replica.Vote;
+import io.kvmesh.replica.WriteKind;
 import io.kvmesh.transport.Verb;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -62,8 +62,8 @@ public final class MissedWrite {
 
     /** The write itself. It is told only where others may stand in for replicas. */
     public interface Write {
-        /** What whoever keeps the cell, and the replica later, are to think of it. */
-        Vote voteForHints();
+        /** How the cell is to come to the member that keeps it, and later to the replica. */
+        WriteKind kindOfHints();
 
         /** Whether a replica refused the stamp as too far ahead, and no other member has taken it. */
         boolean isStampDoubted();
@@ -217,7 +217,7 @@ public final class MissedWrite {
         }
 
         void begin() {
-            boolean mayPass = cell.version().isPlain() || write.voteForHints().kind() == Vote.Kind.DECIDED;
+            boolean mayPass = cell.version().isPlain() || write.kindOfHints() == WriteKind.DECIDED;
             if (!standIns.isEmpty() || !mayPass || !through.passOn(replica, map, key, cell, this::findHolder)) {
                 findHolder();
             }
@@ -277,9 +277,9 @@ public final class MissedWrite {
 
         private void ask(NodeId holder, long patienceNanos) {
             countMaybeKept(1);
-            Vote vote = write.voteForHints();
+            WriteKind kind = write.kindOfHints();
             if (holder.equals(through.self)) {
-                through.keep(replica, map, key, cell, vote.kind() == Vote.Kind.DECIDED, this);
+                through.keep(replica, map, key, cell, kind == WriteKind.DECIDED, this);
                 return;
             }
             // Not within the time of the write, which may be over.
@@ -291,7 +291,7 @@ public final class MissedWrite {
                                 List.of(holder),
                                 Verb.HINTED_HANDOFF,
                                 HintMessages.requestBytes(key, cell),
-                                request -> HintMessages.putRequest(request, map, key, replica, cell, vote));
+                                request -> HintMessages.putRequest(request, map, key, replica, cell, kind));
             } catch (KvException e) {
                 onNone(holder, Refusal.OVERLOADED, String.valueOf(e.getMessage()));
             }
@@ -300,7 +300,7 @@ public final class MissedWrite {
         /** Without standing in for the replica. If it is lost, reads and repair make up for it. */
         void keepHere() {
             if (!failedHere) {
-                boolean decided = write.voteForHints().kind() == Vote.Kind.DECIDED;
+                boolean decided = write.kindOfHints() == WriteKind.DECIDED;
                 through.keep(replica, map, key, cell, decided, this);
             }
         }

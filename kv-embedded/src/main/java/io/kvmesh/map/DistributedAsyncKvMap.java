@@ -5,8 +5,8 @@ import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.KvBatch.Result;
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.Versioned;
-import io.kvmesh.coordinator.Step;
-import io.kvmesh.coordinator.WriteOperation;
+import io.kvmesh.coordinator.Operation;
+import io.kvmesh.coordinator.Update;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import java.time.Duration;
@@ -187,13 +187,12 @@ final class DistributedAsyncKvMap<K, V> implements AsyncKvMap<K, V> {
         return state.future(() -> state.write(key, encoded, levels, state.deadlineFromNow()), done -> null);
     }
 
-    private CompletableFuture<@Nullable V> change(
-            K key, ConsistencyLevel changes, Function<@Nullable Cell, Step<V>> step) {
+    private CompletableFuture<@Nullable V> change(K key, ConsistencyLevel changes, Update<V> step) {
         Key storageKey = state.key(key);
         return state.future(() -> state.changeAsync(storageKey, levels.read(), changes, step), result -> result);
     }
 
-    private CompletableFuture<Boolean> test(K key, Function<@Nullable Cell, Step<Boolean>> step) {
+    private CompletableFuture<Boolean> test(K key, Update<Boolean> step) {
         Key storageKey = state.key(key);
         return state.future(
                 () -> state.changeAsync(storageKey, levels.read(), state.conditional(levels), step),
@@ -209,10 +208,10 @@ final class DistributedAsyncKvMap<K, V> implements AsyncKvMap<K, V> {
         } catch (KvException e) {
             return CompletableFuture.failedFuture(e);
         }
-        CompletableFuture<WriteOperation> read =
+        CompletableFuture<Operation<Void>> read =
                 state.future(() -> state.readAsync(key, levels.read(), deadlineNanos), cell -> {
                     V old = state.decodeIfPossible(cell);
-                    WriteOperation write = state.write(key, encoded, levels, deadlineNanos);
+                    Operation<Void> write = state.write(key, encoded, levels, deadlineNanos);
                     write.whenDone(replaced, () -> {
                         write.resultNow();
                         replaced.complete(old);

@@ -12,6 +12,7 @@ import io.kvmesh.coordinator.BulkCalls;
 import io.kvmesh.coordinator.Coordinator;
 import io.kvmesh.coordinator.MapScan;
 import io.kvmesh.coordinator.Step;
+import io.kvmesh.coordinator.Update;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import java.time.Duration;
@@ -206,7 +207,10 @@ public final class DistributedKvMap<K, V> extends AbstractMap<K, V> implements K
 
     @Override
     public @Nullable V computeIfAbsent(K key, Function<? super K, ? extends @Nullable V> function) {
-        return change(state.key(key), steps.computeIfAbsent(key, function));
+        Key storageKey = state.key(key);
+        Update<V> load = steps.computeIfAbsent(key, function);
+        V present = state.found(state.readBeforeChange(storageKey, levels));
+        return present != null ? present : change(storageKey, load);
     }
 
     @Override
@@ -220,22 +224,21 @@ public final class DistributedKvMap<K, V> extends AbstractMap<K, V> implements K
     }
 
     /** A change to a value that is known before, and waits for room if it is large. */
-    private <R> @Nullable R changeTo(K key, V value, Function<byte[], Function<@Nullable Cell, Step<R>>> step) {
+    private <R> @Nullable R changeTo(K key, V value, Function<byte[], Update<R>> step) {
         Key storageKey = state.key(key);
         byte[] encoded = state.encodeValue(value);
         return state.bulk().<@Nullable R>inTurn(1, encoded.length, () -> change(storageKey, step.apply(encoded)));
     }
 
-    private <R> @Nullable R change(Key key, Function<@Nullable Cell, Step<R>> step) {
+    private <R> @Nullable R change(Key key, Update<R> step) {
         return state.change(key, levels.read(), state.conditional(levels), step);
     }
 
     /** Compares bytes, since arrays and other values without {@code equals} never equal a second decoding. */
     boolean removeIfStill(Key key, byte[] encoded) {
-        Function<@Nullable Cell, Step<Boolean>> step =
-                cell -> cell != null && state.isLive(cell) && Arrays.equals(cell.value(), encoded)
-                        ? Step.write(null, true)
-                        : Step.keep(false);
+        Update<Boolean> step = cell -> cell != null && state.isLive(cell) && Arrays.equals(cell.value(), encoded)
+                ? Step.write(null, true)
+                : Step.keep(false);
         return Boolean.TRUE.equals(change(key, step));
     }
 

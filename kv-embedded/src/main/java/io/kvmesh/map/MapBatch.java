@@ -2,8 +2,9 @@ package io.kvmesh.map;
 
 import io.kvmesh.api.KvBatch;
 import io.kvmesh.api.KvException;
+import io.kvmesh.api.StoreException;
 import io.kvmesh.coordinator.Operation;
-import io.kvmesh.coordinator.Step;
+import io.kvmesh.coordinator.Update;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import java.util.ArrayList;
@@ -58,6 +59,8 @@ final class MapBatch<K, V> implements KvBatch<K, V> {
                         return new Result<>(key, result.apply(begun.await()), null);
                     } catch (KvException e) {
                         return new Result<>(key, null, e);
+                    } catch (RuntimeException e) {
+                        return failed(e);
                     }
                 };
             } catch (KvException e) {
@@ -80,7 +83,9 @@ final class MapBatch<K, V> implements KvBatch<K, V> {
             if (failure instanceof KvException error) {
                 return new Result<>(key, null, error);
             }
-            throw new IllegalStateException("a call of map '" + state.name() + "' ended without an answer", failure);
+            // The other calls of the batch have their results, whatever one function throws.
+            String message = "a key of map '" + state.name() + "' was not changed: its function threw " + failure;
+            return new Result<>(key, null, new StoreException(message, failure));
         }
     }
 
@@ -144,7 +149,7 @@ final class MapBatch<K, V> implements KvBatch<K, V> {
         return change(key, state.encodeValue(value).length, steps.merge(value, function));
     }
 
-    private KvBatch<K, V> change(K key, int bytes, Function<@Nullable Cell, Step<V>> step) {
+    private KvBatch<K, V> change(K key, int bytes, Update<V> step) {
         Key storageKey = state.key(key);
         return add(
                 key,

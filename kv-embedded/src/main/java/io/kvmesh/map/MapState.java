@@ -18,7 +18,7 @@ import io.kvmesh.coordinator.Operation;
 import io.kvmesh.coordinator.RangeScan;
 import io.kvmesh.coordinator.ReadOperation;
 import io.kvmesh.coordinator.Step;
-import io.kvmesh.coordinator.WriteOperation;
+import io.kvmesh.coordinator.Update;
 import io.kvmesh.map.MapAgreements.Agreement;
 import io.kvmesh.metrics.CallMeter;
 import io.kvmesh.model.Cell;
@@ -409,14 +409,12 @@ public final class MapState<K, V> {
      * @param level at which the map is read, which must be one for reads
      * @param changes how many replicas must agree
      */
-    <R> @Nullable R change(
-            Key key, ConsistencyLevel level, ConsistencyLevel changes, Function<@Nullable Cell, Step<R>> function) {
+    <R> @Nullable R change(Key key, ConsistencyLevel level, ConsistencyLevel changes, Update<R> function) {
         return changed(key, level, changes, function).resultNow();
     }
 
     /** As {@link #change}; returns the operation when it has succeeded. */
-    <R> Operation<R> changed(
-            Key key, ConsistencyLevel level, ConsistencyLevel changes, Function<@Nullable Cell, Step<R>> function) {
+    <R> Operation<R> changed(Key key, ConsistencyLevel level, ConsistencyLevel changes, Update<R> function) {
         long deadlineNanos = deadlineFromNow();
         requireForReads(level);
         requireNotChanging(key);
@@ -435,9 +433,28 @@ public final class MapState<K, V> {
         }
     }
 
+    /** See {@link Coordinator#readBeforeChange}. It counts as the update if it ends the call. */
+    @Nullable
+    Cell readBeforeChange(Key key, Levels levels) {
+        requireOpen();
+        requireForReads(levels.read());
+        requireNotChanging(key);
+        long began = meters.changes().begin();
+        try {
+            Cell cell = coordinator().readBeforeChange(descriptor, key, conditional(levels));
+            if (cell != null) {
+                coordinator.hotKeys().count(id(), key, 1);
+                meters.changes().end(began, null);
+            }
+            return cell;
+        } catch (KvException e) {
+            meters.changes().end(began, e);
+            throw e;
+        }
+    }
+
     /** See {@link Coordinator#changeAsync}. */
-    <R> Operation<R> changeAsync(
-            Key key, ConsistencyLevel level, ConsistencyLevel changes, Function<@Nullable Cell, Step<R>> function) {
+    <R> Operation<R> changeAsync(Key key, ConsistencyLevel level, ConsistencyLevel changes, Update<R> function) {
         long deadlineNanos = deadlineFromNow();
         requireForReads(level);
         requireNotChanging(key);
@@ -509,7 +526,7 @@ public final class MapState<K, V> {
     private record Changing(Key key, @Nullable Changing outer) {}
 
     /** Starts a write; a null value deletes. */
-    WriteOperation write(Key key, byte @Nullable [] value, Levels levels, long deadlineNanos) {
+    Operation<Void> write(Key key, byte @Nullable [] value, Levels levels, long deadlineNanos) {
         return write(key, value, levels, false, deadlineNanos);
     }
 
@@ -519,7 +536,8 @@ public final class MapState<K, V> {
         return write(key, value, levels, true, deadlineNanos).await();
     }
 
-    private WriteOperation write(Key key, byte @Nullable [] value, Levels levels, boolean awaited, long deadlineNanos) {
+    private Operation<Void> write(
+            Key key, byte @Nullable [] value, Levels levels, boolean awaited, long deadlineNanos) {
         requireOpen();
         requireNotChanging(key);
         coordinator.hotKeys().count(id(), key, 1);

@@ -1,6 +1,7 @@
 package io.kvmesh.map;
 
 import io.kvmesh.coordinator.Step;
+import io.kvmesh.coordinator.Update;
 import io.kvmesh.model.Cell;
 import java.util.Objects;
 import java.util.function.BiFunction;
@@ -20,43 +21,43 @@ final class MapSteps<K, V> {
         this.levels = levels;
     }
 
-    Function<@Nullable Cell, Step<V>> put(byte[] encoded) {
+    Update<V> put(byte[] encoded) {
         return cell -> write(encoded, state.decodeIfPossible(cell));
     }
 
-    Function<@Nullable Cell, Step<V>> remove() {
+    Update<V> remove() {
         return cell ->
                 cell == null || !state.isLive(cell) ? Step.keep(null) : Step.write(null, state.decodeIfPossible(cell));
     }
 
-    Function<@Nullable Cell, Step<V>> putIfAbsent(byte[] encoded) {
+    Update<V> putIfAbsent(byte[] encoded) {
 
         return of(old -> old == null ? write(encoded, null) : Step.keep(old));
     }
 
-    Function<@Nullable Cell, Step<V>> replace(byte[] encoded) {
+    Update<V> replace(byte[] encoded) {
 
         return cell ->
                 cell == null || !state.isLive(cell) ? Step.keep(null) : write(encoded, state.decodeIfPossible(cell));
     }
 
-    Function<@Nullable Cell, Step<Boolean>> replace(V oldValue, byte[] encoded) {
+    Update<Boolean> replace(V oldValue, byte[] encoded) {
         Objects.requireNonNull(oldValue, "oldValue");
 
         return of(old -> oldValue.equals(old) ? write(encoded, true) : Step.keep(false));
     }
 
-    Function<@Nullable Cell, Step<Boolean>> remove(@Nullable Object value) {
+    Update<Boolean> remove(@Nullable Object value) {
         return of(old -> old != null && old.equals(value) ? Step.write(null, true) : Step.keep(false));
     }
 
-    Function<@Nullable Cell, Step<Boolean>> putIfVersion(byte[] encoded, String version) {
+    Update<Boolean> putIfVersion(byte[] encoded, String version) {
         Objects.requireNonNull(version, "version");
 
         return cell -> isAt(cell, version) ? write(encoded, true) : Step.keep(false);
     }
 
-    Function<@Nullable Cell, Step<Boolean>> removeIfVersion(String version) {
+    Update<Boolean> removeIfVersion(String version) {
         Objects.requireNonNull(version, "version");
         return cell -> isAt(cell, version) ? Step.write(null, true) : Step.keep(false);
     }
@@ -66,31 +67,29 @@ final class MapSteps<K, V> {
     }
 
     /** The same value, whose time begins anew. */
-    Function<@Nullable Cell, Step<Boolean>> touch() {
+    Update<Boolean> touch() {
         return cell -> cell == null || !state.isLive(cell) ? Step.keep(false) : write(cell.value(), true);
     }
 
-    Function<@Nullable Cell, Step<V>> compute(
-            K key, BiFunction<? super K, ? super @Nullable V, ? extends @Nullable V> function) {
+    Update<V> compute(K key, BiFunction<? super K, ? super @Nullable V, ? extends @Nullable V> function) {
         Objects.requireNonNull(function, "function");
-        return of(old -> become(old, function.apply(key, old)));
+        return ofApplication(old -> become(old, function.apply(key, old)));
     }
 
-    Function<@Nullable Cell, Step<V>> computeIfAbsent(K key, Function<? super K, ? extends @Nullable V> function) {
+    Update<V> computeIfAbsent(K key, Function<? super K, ? extends @Nullable V> function) {
         Objects.requireNonNull(function, "function");
-        return of(old -> old == null ? become(null, function.apply(key)) : Step.keep(old));
+        return ofApplication(old -> old == null ? become(null, function.apply(key)) : Step.keep(old));
     }
 
-    Function<@Nullable Cell, Step<V>> computeIfPresent(
-            K key, BiFunction<? super K, ? super V, ? extends @Nullable V> function) {
+    Update<V> computeIfPresent(K key, BiFunction<? super K, ? super V, ? extends @Nullable V> function) {
         Objects.requireNonNull(function, "function");
-        return of(old -> old == null ? Step.keep(null) : become(old, function.apply(key, old)));
+        return ofApplication(old -> old == null ? Step.keep(null) : become(old, function.apply(key, old)));
     }
 
-    Function<@Nullable Cell, Step<V>> merge(V value, BiFunction<? super V, ? super V, ? extends @Nullable V> function) {
+    Update<V> merge(V value, BiFunction<? super V, ? super V, ? extends @Nullable V> function) {
         Objects.requireNonNull(value, "value");
         Objects.requireNonNull(function, "function");
-        return of(old -> become(old, old == null ? value : function.apply(old, value)));
+        return ofApplication(old -> become(old, old == null ? value : function.apply(old, value)));
     }
 
     /** A function of the user has said what comes after the old value: nothing, if it returned null. */
@@ -105,7 +104,11 @@ final class MapSteps<K, V> {
         return Step.write(encoded, result, state.timeToLiveMicros(levels));
     }
 
-    private <R> Function<@Nullable Cell, Step<R>> of(Function<@Nullable V, Step<R>> function) {
+    private <R> Update.OfApplication<R> ofApplication(Function<@Nullable V, Step<R>> function) {
+        return cell -> function.apply(state.decode(cell));
+    }
+
+    private <R> Update<R> of(Function<@Nullable V, Step<R>> function) {
         return cell -> function.apply(state.decode(cell));
     }
 }

@@ -612,7 +612,7 @@ final class Mesh implements Membership.Listener {
             NodeStore opened = store;
             store = null;
             if (opened != null) {
-                promiseBound.close(opened);
+                promiseBound.close(opened, repairSeams.replica().boundAtCloseMicros());
                 rebuild.noteStop(opened);
                 directoryHistory.save(opened);
                 briefings.save(opened);

@@ -167,7 +167,7 @@ public final class Acceptor {
             record.noteWrittenBack(version);
         }
         record.stored = Version.max(version, stored);
-        record.blockedCopy = false;
+        record.blockedCopies = 0;
     }
 
     private boolean isUnsureOf(KeyOfMap key, @Nullable KeyRecord record, Version version) {
@@ -214,9 +214,9 @@ public final class Acceptor {
             records.evict(key);
             return Copy.ADMITTED;
         }
-        Copy verdict = record.blockedCopy ? Copy.STALLED : Copy.BLOCKED;
-        record.blockedCopy = true;
-        return verdict;
+        record.blockedCopies = Math.min(3, record.blockedCopies + 1);
+        // Only once: without a quorum the repair fails, and its prepares would renew the promise for ever.
+        return record.blockedCopies == 2 ? Copy.STALLED : Copy.BLOCKED;
     }
 
     /**
@@ -246,7 +246,7 @@ public final class Acceptor {
         if (version.isNewerThan(record.stored)) {
             record.noteWrittenBack(version);
             record.stored = version;
-            record.blockedCopy = false;
+            record.blockedCopies = 0;
         }
     }
 
@@ -273,6 +273,15 @@ public final class Acceptor {
     /** The highest timestamp of a promise or a table in a partition. A replica that replaces this one inherits it. */
     public long highestPromiseMicros(int partition) {
         return Math.max(floorMicros(partition), of(highestMicros, partition));
+    }
+
+    /** The highest timestamp of a promise that the stored cells alone would not keep. */
+    public long highestOpenPromiseMicros() {
+        long[] highest = {Arrays.stream(floorsMicros).reduce(floors.allMicros(), Math::max)};
+        floors.keysMicros().values().forEach(micros -> highest[0] = Math.max(highest[0], micros));
+        records.forEach((key, record) ->
+                highest[0] = Math.max(highest[0], record.isPromiseOpen() ? record.promise.timestampMicros() : NONE));
+        return highest[0];
     }
 
     /**

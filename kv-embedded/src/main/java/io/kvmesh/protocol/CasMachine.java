@@ -156,6 +156,16 @@ public final class CasMachine implements Machine {
         }
     }
 
+    /** Stops waiting for silent replicas, whose messages may be lost, and prepares again. */
+    public void onStalled() {
+        if (state == State.ACCEPTING) {
+            above = Version.max(above, lastAccept().greatest());
+        }
+        if (state == State.ACCEPTING || state == State.PREPARING) {
+            retry(Retry.NOW);
+        }
+    }
+
     /** @param overdue whether promises beyond the quorum are no longer waited for */
     private void onPromises(boolean overdue) {
         PrepareRound promises = prepare();

@@ -23,8 +23,8 @@ final class KeyRecord {
     /** Whether several members have proposed, or a request was rejected. Then a proposer may be in doubt. */
     boolean contended;
 
-    /** Whether the promise has kept a copy out since a cell was last stored. */
-    boolean blockedCopy;
+    /** How often a promise has kept a copy out since a cell was last stored; counted up to 3. */
+    int blockedCopies;
 
     long usedNanos;
 

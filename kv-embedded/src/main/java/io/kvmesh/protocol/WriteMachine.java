@@ -100,6 +100,13 @@ public final class WriteMachine implements Machine {
         }
     }
 
+    /** Stops waiting for silent replicas, whose messages may be lost. Their late votes still count. */
+    public void onStalled() {
+        if (state == State.ACCEPTING && Objects.requireNonNull(quorum).isMajority()) {
+            escalate();
+        }
+    }
+
     /** @param overdue whether a replica rejected the cell a while ago, and others are still silent */
     private void decide(boolean overdue) {
         AcceptRound attempt = last();

@@ -14,7 +14,7 @@ import io.kvmesh.repair.CellTransfer.MovedCells;
 import io.kvmesh.repair.MerkleMessages.MerkleKind;
 import io.kvmesh.replica.PageMessages.KeyedCell;
 import io.kvmesh.replica.ReplicaMessages;
-import io.kvmesh.replica.Vote;
+import io.kvmesh.replica.WriteKind;
 import io.kvmesh.storage.CellCursor;
 import io.kvmesh.storage.Clearings;
 import io.kvmesh.transport.PeerId;
@@ -211,7 +211,7 @@ final class Briefing {
                     Verb.REPLICA_WRITE,
                     ReplicaMessages.headBytes(each.key()) + ReplicaMessages.writeBytes(each.cell()),
                     request -> ReplicaMessages.putWrite(
-                            request, view.epoch(), Clearings.MAP, each.key(), each.cell(), Vote.DECIDED),
+                            request, view.epoch(), Clearings.MAP, each.key(), each.cell(), WriteKind.DECIDED),
                     (status, answer) -> status);
         }
     }

@@ -3,11 +3,11 @@ package io.kvmesh.repair;
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.OverloadedException;
 import io.kvmesh.api.StoreException;
+import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.Mutation;
 import io.kvmesh.model.Version;
 import io.kvmesh.replica.PageMessages.KeyedCell;
-import io.kvmesh.replica.Replica;
 import io.kvmesh.runtime.Signal;
 import io.kvmesh.storage.WriteCallback;
 import java.util.ArrayList;
@@ -34,11 +34,11 @@ final class LocalWrites {
         for (int from = 0; from < cells.size(); from += BATCH_CELLS) {
             List<KeyedCell> some = cells.subList(from, Math.min(cells.size(), from + BATCH_CELLS));
             Batch batch = new Batch();
-            begin(seams.replica(), map, some, batch);
+            begin(seams, map, some, batch);
             while (batch.failure instanceof OverloadedException) {
                 seams.jobs().pause(OVERLOAD_PAUSE_NANOS);
                 batch = new Batch();
-                begin(seams.replica(), map, some, batch);
+                begin(seams, map, some, batch);
             }
             begun.add(batch);
         }
@@ -53,15 +53,25 @@ final class LocalWrites {
     }
 
     /** Writes all of them at once, or none, without waiting. */
-    static void begin(Replica replica, MapId map, List<KeyedCell> cells, WriteCallback callback) {
+    static void begin(RepairSeams seams, MapId map, List<KeyedCell> cells, WriteCallback callback) {
         try {
-            replica.copyAll(
-                    cells.stream()
-                            .map(cell -> new Mutation(map, cell.key(), cell.cell()))
-                            .toList(),
-                    callback);
+            seams.replica()
+                    .copyAll(
+                            cells.stream()
+                                    .map(cell -> new Mutation(map, cell.key(), cell.cell()))
+                                    .toList(),
+                            stalled -> repair(seams, stalled),
+                            callback);
         } catch (KvException e) {
             callback.onFailed(e);
+        }
+    }
+
+    /** Has the replicas agree on a key whose promise keeps a copy out. The next attempt to copy shows the result. */
+    private static void repair(RepairSeams seams, Mutation stalled) {
+        MapDescriptor map = seams.engine().map(stalled.map());
+        if (map != null) {
+            seams.settler().settle(map, stalled.key(), stalled.cell(), settled -> {});
         }
     }
 

@@ -183,7 +183,7 @@ public final class MerkleService {
                 return;
             }
         }
-        LocalWrites.begin(seams.replica(), map, cells, new WriteCallback() {
+        LocalWrites.begin(seams, map, cells, new WriteCallback() {
             @Override
             public void onWritten(@Nullable Version newer) {
                 answer(request, SMALL_REPLY_BYTES, reply -> {});

@@ -16,7 +16,7 @@ public final class HintMessages {
     private HintMessages() {}
 
     /** Asks to keep a cell for a replica that missed it. */
-    public record HintRequest(NodeId target, MapId map, int descriptorHash, Key key, Cell cell, Vote vote) {
+    public record HintRequest(NodeId target, MapId map, int descriptorHash, Key key, Cell cell, WriteKind kind) {
         /** Whether requester and receiver mean the same by the map. */
         public boolean isOf(MapDescriptor known) {
             return descriptorHash == ReplicaMessages.descriptorHash(known);
@@ -28,16 +28,16 @@ public final class HintMessages {
         return ReplicaMessages.keyBytes(key) + TARGET_BYTES + ReplicaMessages.writeBytes(cell);
     }
 
-    public static void putRequest(ByteWriter to, MapDescriptor map, Key key, NodeId target, Cell cell, Vote vote) {
+    public static void putRequest(ByteWriter to, MapDescriptor map, Key key, NodeId target, Cell cell, WriteKind kind) {
         ReplicaMessages.putKey(to, map, key);
         to.putLong(target.value());
-        ReplicaMessages.putWrite(to, cell, vote);
+        ReplicaMessages.putWrite(to, cell, kind);
     }
 
     public static HintRequest readRequest(ByteReader from) {
         KeyOfMap key = ReplicaMessages.readKey(from);
         NodeId target = new NodeId(from.readLong());
         Cell cell = ReplicaMessages.readCell(from);
-        return new HintRequest(target, key.map(), key.descriptorHash(), key.key(), cell, Vote.readFrom(from));
+        return new HintRequest(target, key.map(), key.descriptorHash(), key.key(), cell, WriteKind.readFrom(from));
     }
 }

@@ -219,14 +219,16 @@ public final class PromiseBound {
     /**
      * Stops covering ballots, and lowers the general bound to the highest ballot that relies on it. Called on the
      * thread of the node store.
+     *
+     * @param neededMicros no promise above this timestamp needs the bound, since the stored cells keep it
      */
-    public void close(NodeStore store) {
+    public void close(NodeStore store, long neededMicros) {
         synchronized (this) {
             state = State.CLOSED;
         }
         abandon().forEach(waiter -> waiter.then().accept(closed()));
         BallotBound bound = saved;
-        long highestMicros = usedMicros.get();
+        long highestMicros = Math.min(usedMicros.get(), neededMicros);
         if (highestMicros < bound.allMicros()) {
             try {
                 store.saveRecord(RECORD, encode(new BallotBound(highestMicros, bound.keysMicros())));

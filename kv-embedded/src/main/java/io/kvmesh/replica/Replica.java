@@ -3,6 +3,7 @@ package io.kvmesh.replica;
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.OverloadedException;
 import io.kvmesh.cache.HotKeyCache;
+import io.kvmesh.model.Cell;
 import io.kvmesh.model.HybridClock;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.KeyOfMap;
@@ -10,42 +11,38 @@ import io.kvmesh.model.KeySpan;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.Mutation;
 import io.kvmesh.model.NodeId;
-import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
+import io.kvmesh.protocol.Acceptor;
+import io.kvmesh.protocol.AppliedTable;
+import io.kvmesh.protocol.Arbiter.Claim;
 import io.kvmesh.protocol.BallotBound;
+import io.kvmesh.protocol.Reply;
+import io.kvmesh.protocol.Request;
 import io.kvmesh.replica.RingFence.Verdict;
 import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
+import io.kvmesh.storage.Clearings;
 import io.kvmesh.storage.SeenCell;
 import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.storage.StorageEngine.WriteGate;
 import io.kvmesh.storage.WriteCallback;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.function.Consumer;
-import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What this member stores, votes for and promises as a replica, whether it asks itself or another member asks it. Safe
- * for any thread.
- *
- * <ol>
- *   <li>Who changes a key by what it has takes a fresh <em>ballot</em>, the version that the new cell will have. It
- *       asks the replicas to promise the ballot, and each tells what it has.
- *   <li>With the promises of a majority the newest of their cells is the present one. The new cell goes to all
- *       replicas, and is decided once a majority has stored it.
- *   <li>A replica stores no cell below what it has promised. Plain writes pass the same gate. So nothing comes between
- *       the cell that was read and the one that takes its place.
- * </ol>
+ * Joins the {@link Acceptor} to the engine, the ring and the read leases. Safe for any thread: the engine's append lock
+ * guards the acceptor, so no write comes between its decision and the cell on which that rests.
  */
 public final class Replica {
     private final StorageEngine engine;
     private final RingFence fence;
     private final Clock clock;
-    private final Ballots ballots;
-    private final WriteGate plainWrites;
-    private final Turns turns;
+    private final Acceptor acceptor = new Acceptor();
+    private final TurnService turns;
     private final HotKeyCache cache;
 
     /** Null if this member neither gives leases nor asks for them. */
@@ -65,23 +62,7 @@ public final class Replica {
         this.engine = engine;
         this.fence = fence;
         this.clock = clock;
-        this.ballots = new Ballots(engine::clearedUntil);
-        this.plainWrites = mutation -> ballots.admits(mutation, Vote.PLAIN);
-        this.turns = new Turns(clock);
-    }
-
-    /** Told what becomes of a vote. Called exactly once. */
-    public interface VoteCallback extends WriteCallback {
-        /**
-         * Nothing was stored.
-         *
-         * @param greatest a version that was promised, or that lies where promises may be forgotten. What is stored
-         *     must be newer
-         */
-        void onForbidden(Version greatest);
-
-        /** Nothing was stored: the {@link RingFence} does not admit it. */
-        void onNotAdmitted(Verdict verdict);
+        this.turns = new TurnService(engine, clock);
     }
 
     Clock clock() {
@@ -92,12 +73,16 @@ public final class Replica {
         return fence;
     }
 
+    public TurnService turns() {
+        return turns;
+    }
+
     /** What this member has read. Each cell that is stored here removes the entry of its key. */
     public HotKeyCache cache() {
         return cache;
     }
 
-    /** To be called before anybody can ask. */
+    /** Called before the first request. */
     public void useLeases(ReadLeases newLeases) {
         leases = newLeases;
     }
@@ -120,87 +105,185 @@ public final class Replica {
         return given == null || engine.exclusively(given::drain);
     }
 
-    /**
-     * Stores a cell, if the ring and all promises admit it. If the key has a newer cell the vote does not stand. The
-     * callback is told of all that, and of what the engine refuses.
-     *
-     * @param asked the state of the ring by which the sender of the cell chose its replicas
-     */
-    public void vote(RingEpoch asked, Mutation mutation, Vote vote, VoteCallback callback) {
-        WriteGate gate = vote.isPlain() ? plainWrites : admitted -> ballots.admits(admitted, vote);
-        ReadLeases given = leases;
-        LeaseGate leased = given == null ? null : new LeaseGate(given, gate);
+    /** Serves an accept. May read the disk if a table holds cells that are newer than the request's. */
+    public void accept(KeyRequest request, Responder responder) {
+        Request.Accept accept = (Request.Accept) request.request();
+        Mutation mutation = new Mutation(request.key().map(), request.key().key(), accept.cell());
+        Acceptance acceptance = new Acceptance(request, accept, responder);
         try {
-            Verdict verdict = fence.write(asked, mutation.key().partition(), () -> {
-                boolean isTaken = engine.writeIf(
-                        mutation, leased == null ? gate : leased, counting(asked, mutation, vote, callback));
-                if (!isTaken && (leased == null || !leased.heldBack)) {
-                    callback.onForbidden(engine.exclusively(() -> ballots.greatest(mutation.map(), mutation.key())));
-                }
-            });
+            Verdict verdict =
+                    fence.write(request.epoch(), mutation.key().partition(), () -> acceptance.write(mutation));
+            ReadLeases inTheWay = acceptance.leasesInTheWay;
             if (verdict != Verdict.SERVED) {
-                callback.onNotAdmitted(verdict);
-            } else if (leased != null && leased.heldBack) {
-                // To its coordinator this is a write that takes longer on its way.
-                leased.leases.endFor(mutation, () -> vote(asked, mutation, vote, callback));
-                return;
+                responder.onNotAdmitted(verdict);
+            } else if (inTheWay != null) {
+                // To the coordinator this is a request that takes longer on its way.
+                inTheWay.endFor(mutation, () -> accept(request, responder));
             }
         } catch (KvException e) {
-            callback.onFailed(e);
-        }
-        if (!vote.isPlain()) {
-            turns.voted(
-                    new KeyOfMap(mutation.map(), mutation.key()),
-                    mutation.cell().version());
+            responder.onFailed(e);
         }
     }
 
-    /**
-     * A read may bring a plain write here before its coordinator does. That vote stands for the coordinator, too, also
-     * if a newer cell has replaced it since.
-     */
-    private WriteCallback counting(RingEpoch asked, Mutation mutation, Vote vote, WriteCallback callback) {
-        Version version = mutation.cell().version();
-        boolean isLate = vote.kind() == Vote.Kind.LATE && version.isPlain();
-        return new WriteCallback() {
-            @Override
-            public void onWritten(@Nullable Version newer) {
-                if (isLate) {
-                    engine.exclusively(() -> {
-                        ballots.cameLate(version, newer == null ? asked : null);
-                        return null;
-                    });
+    /** One accept on its way through the engine. The gate runs under the append lock, in the writing thread. */
+    private final class Acceptance implements WriteGate, WriteCallback {
+        private final KeyRequest request;
+        private final Request.Accept accept;
+        private final Responder responder;
+        private @Nullable SeenCell seen;
+        private @Nullable ReadLeases leasesInTheWay;
+        private Reply.@Nullable Voted voted;
+
+        Acceptance(KeyRequest request, Request.Accept accept, Responder responder) {
+            this.request = request;
+            this.accept = accept;
+            this.responder = responder;
+        }
+
+        void write(Mutation mutation) {
+            while (!engine.writeIf(mutation, this, this) && leasesInTheWay == null) {
+                if (voted != null) {
+                    reply(voted);
+                    return;
                 }
-                boolean stands = newer == null
-                        || (vote.isPlain() && engine.exclusively(() -> ballots.hasVotedLate(version, asked)));
-                callback.onWritten(stands ? null : newer);
+                seen = engine.see(mutation.map(), mutation.key());
             }
+        }
 
-            @Override
-            public void onFailed(KvException reason) {
-                callback.onFailed(reason);
+        @Override
+        public boolean admits(Mutation mutation) {
+            ReadLeases given = leases;
+            if (given != null && given.holdBack(request.key())) {
+                leasesInTheWay = given;
+                return false;
             }
+            Version version = mutation.cell().version();
+            Version stored = seen != null && engine.isUnchanged(mutation.map(), mutation.key(), seen)
+                    ? Version.of(seen.cell())
+                    : engine.storedVersionNear(mutation.map(), mutation.key(), version);
+            if (StorageEngine.needsDisk(stored)) {
+                return false;
+            }
+            Reply.Voted vote = accept.kind() != Request.Kind.CHOSEN && isClearingForbidden(mutation)
+                    ? new Reply.Voted(Reply.Vote.UNSURE, Version.max(version, stored))
+                    : acceptor.accept(request.key(), accept, stored, clock.monotonicNanos());
+            voted = vote;
+            return vote.vote() == Reply.Vote.ACCEPTED || vote.vote() == Reply.Vote.SUPERSEDED;
+        }
 
-            @Override
-            public boolean isAwaited() {
-                return callback.isAwaited();
+        @Override
+        public void onWritten(@Nullable Version newer) {
+            // A clock that was set back can give two writes one version. The engine then keeps the greater value.
+            boolean isHidden = accept.cell().version().equals(newer);
+            reply(isHidden ? new Reply.Voted(Reply.Vote.UNSURE, accept.cell().version()) : voted);
+        }
+
+        private void reply(Reply.@Nullable Voted decided) {
+            Reply.Voted vote = Objects.requireNonNull(decided);
+            if (vote.vote() == Reply.Vote.ACCEPTED || vote.vote() == Reply.Vote.SUPERSEDED) {
+                // After a rejection the proposer keeps its turn for the next attempt.
+                turns.onTag(request);
             }
-        };
+            Claim claim = accept.kind() == Request.Kind.BLIND ? turns.claimAgainst(request) : null;
+            boolean isUsual = claim == null && vote.vote() == Reply.Vote.ACCEPTED;
+            responder.onReply(isUsual ? KeyReply.ACCEPTED : KeyReply.of(vote, claim));
+        }
+
+        @Override
+        public void onFailed(KvException reason) {
+            responder.onFailed(reason);
+        }
+    }
+
+    private boolean isClearingForbidden(Mutation mutation) {
+        Version until = newClearing(mutation);
+        int partition = mutation.key().partition();
+        if (until == null) {
+            return false;
+        }
+        // A floor from a clock that ran far ahead would forbid every clearing until then. Keys that are written above
+        // it have future timestamps, and a clear deletes those one by one.
+        long floorMicros = acceptor.floorMicros(partition);
+        long nearMicros = clock.wallMicros() + PromiseBound.LEAD_MICROS + HybridClock.AHEAD_MICROS_MAX;
+        boolean isBelowFloor = until.timestampMicros() <= floorMicros && floorMicros <= nearMicros;
+        return isBelowFloor
+                || !acceptor.keysPromisedAbove(Clearings.mapOf(mutation.key()), partition, until)
+                        .isEmpty();
     }
 
     /**
-     * Stores cells of one map that others have, as repair and new members do. What comes between the answers to
-     * somebody's ballot and the votes for it would undo a promise.
-     *
-     * @throws OverloadedException if a promise speaks against one of them. Nothing is stored then, and all may be tried
-     *     again soon: no promise holds for longer than half a minute
+     * The version up to which a cell clears a partition; null if it is an ordinary cell. Null also for a clearing that
+     * this replica has: rejected, a clearing that is proposed once more would never be chosen.
      */
-    public void copyAll(List<Mutation> cells, WriteCallback callback) {
-        long nowMicros = clock.wallMicros();
-        long nowNanos = clock.monotonicNanos();
-        if (!engine.writeAllIf(
-                cells, cell -> isUnleased(cell) && ballots.admitsCopy(cell, nowMicros, nowNanos), callback)) {
+    private @Nullable Version newClearing(Mutation mutation) {
+        Version until = mutation.map().equals(Clearings.MAP.id()) ? Clearings.until(mutation.cell()) : null;
+        Version known = until == null
+                ? null
+                : engine.clearedUntil(
+                        Clearings.mapOf(mutation.key()), mutation.key().partition());
+        return until == null || (known != null && !until.isNewerThan(known)) ? null : until;
+    }
+
+    /**
+     * Stores cells of one map that other members have, for repair and streaming.
+     *
+     * @param onStalled gets each cell that a promise keeps out for long. The copy succeeds after a Paxos repair of it
+     * @throws OverloadedException if a promise or a lease keeps one of them out. Nothing is stored then
+     */
+    public void copyAll(List<Mutation> cells, Consumer<Mutation> onStalled, WriteCallback callback) {
+        List<Mutation> stalled = new ArrayList<>(0);
+        if (!engine.writeAllIf(cells, new CopyGate(cells, stalled), callback)) {
+            stalled.forEach(onStalled);
             throw new OverloadedException("a key that is copied is being changed or leased; retry after a pause");
+        }
+    }
+
+    /** Judges all cells when the engine asks about the first, so that the acceptor notes none unless all are stored. */
+    private final class CopyGate implements WriteGate {
+        private final List<Mutation> cells;
+        private final List<Mutation> stalled;
+        private final long nowNanos = clock.monotonicNanos();
+        private boolean judged;
+
+        CopyGate(List<Mutation> cells, List<Mutation> stalled) {
+            this.cells = cells;
+            this.stalled = stalled;
+        }
+
+        @Override
+        public boolean admits(Mutation mutation) {
+            boolean admitted = true;
+            for (int i = 0; !judged && i < cells.size(); i++) {
+                admitted &= isUnleased(cells.get(i)) && isUnpromised(cells.get(i));
+            }
+            judged = true;
+            if (admitted) {
+                acceptor.copied(
+                        new KeyOfMap(mutation.map(), mutation.key()),
+                        mutation.cell().version());
+            }
+            return admitted;
+        }
+
+        private boolean isUnpromised(Mutation copy) {
+            boolean admitted = isUnpromised(new KeyOfMap(copy.map(), copy.key()), copy.cell());
+            Version until = newClearing(copy);
+            if (until != null) {
+                MapId cleared = Clearings.mapOf(copy.key());
+                for (KeyOfMap key :
+                        acceptor.keysPromisedAbove(cleared, copy.key().partition(), until)) {
+                    admitted &= isUnpromised(key, Cell.tombstone(until));
+                }
+            }
+            return admitted;
+        }
+
+        private boolean isUnpromised(KeyOfMap key, Cell cell) {
+            Acceptor.Copy verdict = acceptor.admitCopy(key, cell.version(), nowNanos);
+            if (verdict == Acceptor.Copy.STALLED) {
+                stalled.add(new Mutation(key.map(), key.key(), cell));
+            }
+            return verdict == Acceptor.Copy.ADMITTED;
         }
     }
 
@@ -214,15 +297,6 @@ public final class Replica {
         return false;
     }
 
-    /**
-     * Whether it is another member's turn to change a key. Then the caller asks for its promise later.
-     *
-     * @param next is run soon, once, and begins with this question again
-     */
-    public boolean isTurnOfOther(MapId map, Key key, Version ballot, Scheduler scheduler, Runnable next) {
-        return turns.waits(new KeyOfMap(map, key), ballot, scheduler, next);
-    }
-
     /** Makes promises outlast a restart. Called before the first request. */
     public void useBound(PromiseBound newBound) {
         bound = newBound;
@@ -230,8 +304,9 @@ public final class Replica {
 
     /** Rejects everything up to the bound that earlier runs have saved. Called before the first request. */
     public void restore(BallotBound loaded) {
+        long storedMicros = engine.timestampMicrosMax();
         engine.exclusively(() -> {
-            ballots.restore(loaded);
+            acceptor.recover(loaded, storedMicros);
             return null;
         });
     }
@@ -242,7 +317,7 @@ public final class Replica {
      * @param retry runs when the bound is saved, and begins with this check again
      * @param onFailure runs instead if the bound cannot be saved
      */
-    public boolean waitsForBound(
+    boolean waitsForBound(
             KeyOfMap key, Version ballot, Scheduler scheduler, Runnable retry, Consumer<KvException> onFailure) {
         PromiseBound given = bound;
         if (given == null || given.covers(key, ballot.timestampMicros())) {
@@ -256,85 +331,76 @@ public final class Replica {
     }
 
     /**
-     * Promises to store no cell of a key below a ballot, if nothing speaks against it.
+     * Serves a prepare that the bound covers.
      *
-     * @param doubted the oldest proposal of which the caller wants to know what became. The answer tells of votes
-     *     since; of none if this is {@link Vote#NOTHING}
-     * @param mayBlock whether the calling thread may read the disk
-     * @return null if that takes the disk, which may not be read
+     * @return null if that takes the disk, and the calling thread may not read it
      */
-    public @Nullable Promise promise(MapId map, Key key, Version ballot, Version doubted, boolean mayBlock) {
+    @Nullable
+    Reply prepare(KeyOfMap key, Version ballot, boolean isFarAhead, boolean mayBlock) {
         while (true) {
-            SeenCell seen = mayBlock ? engine.see(map, key) : engine.seeResident(map, key);
+            SeenCell seen = mayBlock ? engine.see(key.map(), key.key()) : engine.seeResident(key.map(), key.key());
             if (seen == null) {
                 return null;
             }
-            Promise promise = engine.exclusively((Supplier<@Nullable Promise>) () -> engine.isUnchanged(map, key, seen)
-                    ? ballots.promise(map, key, ballot, doubted, seen.cell(), clock.monotonicNanos())
+            long nowNanos = clock.monotonicNanos();
+            Reply reply = engine.<@Nullable Reply>exclusively(() -> engine.isUnchanged(key.map(), key.key(), seen)
+                    ? acceptor.prepare(key, ballot, isFarAhead, seen.cell(), nowNanos)
                     : null);
-            if (promise != null) {
-                if (promise.given()) {
-                    turns.promised(new KeyOfMap(map, key), ballot);
-                }
-                return promise;
+            if (reply != null) {
+                return reply;
             }
         }
     }
 
-    /**
-     * Whether this member, which has something newer than a plain write, never had that write, and has told nobody
-     * since what it had before. If so many replicas say that that each majority has one of them, the write is dead.
-     */
-    public boolean neverHad(MapId map, Key key, Version version) {
-        return engine.exclusively(() -> ballots.neverHad(map, key, version));
+    /** The bound that a restart needs, once this replica answers no more requests. Syncs the log. */
+    public long boundAtCloseMicros() {
+        try {
+            // A promise whose cell is on disk needs no bound.
+            engine.sync();
+        } catch (KvException reportedByTheEngine) {
+            return Long.MAX_VALUE;
+        }
+        return engine.exclusively(acceptor::highestOpenPromiseMicros);
     }
 
-    /** The greatest stamp at or below which this member may have promised something for some keys. */
+    /** See {@link Acceptor#tableOf}. */
+    public AppliedTable tableOf(KeyOfMap key, Version version) {
+        return engine.exclusively(() -> acceptor.tableOf(key, version));
+    }
+
+    /** The greatest timestamp at or below which this member may have promised a ballot for some keys. */
     public long horizonMicros(KeySpan span) {
-        return engine.exclusively(
-                () -> ballots.horizonMicros(span.from().partition(), RingFence.lastPartition(span.to())));
+        return engine.exclusively(() -> {
+            long highestMicros = Long.MIN_VALUE;
+            int last = RingFence.lastPartition(span.to());
+            for (int partition = span.from().partition(); partition <= last; partition++) {
+                highestMicros = Math.max(highestMicros, acceptor.highestPromiseMicros(partition));
+            }
+            return highestMicros;
+        });
     }
 
-    /** Who takes the place of another replica promises nothing that the other one's promises forbid. */
+    /** See {@link Acceptor#inherit}. */
     public void inherit(KeySpan span, long horizonMicros) {
         engine.exclusively(() -> {
             int last = RingFence.lastPartition(span.to());
             for (int partition = span.from().partition(); partition <= last; partition++) {
-                ballots.raiseFloor(partition, horizonMicros);
+                acceptor.inherit(partition, horizonMicros);
             }
             return null;
         });
     }
 
     /**
-     * What was promised and voted for in an earlier life of this member is forgotten, so nothing is promised or voted
-     * for that could have been then. To be called before anybody can ask.
+     * Rejects every ballot that an earlier run can have promised by its clock. A release without {@link PromiseBound}
+     * leaves no other trace of its promises. Called before the first request.
      *
-     * @param stoppedMicros when that life was over at the latest, by the wall clock
+     * @param stoppedMicros when that run ended at the latest, by the wall clock
      */
     public void forgetUntil(long stoppedMicros) {
-        long floorMicros = stoppedMicros + HybridClock.AHEAD_MICROS_MAX;
         engine.exclusively(() -> {
-            ballots.raiseFloor(floorMicros);
+            acceptor.raiseFloor(stoppedMicros + HybridClock.AHEAD_MICROS_MAX);
             return null;
         });
-    }
-
-    /** Keeps one write from the promises while a lease is in its way. Used by the writing thread. */
-    private static final class LeaseGate implements WriteGate {
-        final ReadLeases leases;
-        final WriteGate promises;
-        boolean heldBack;
-
-        LeaseGate(ReadLeases leases, WriteGate promises) {
-            this.leases = leases;
-            this.promises = promises;
-        }
-
-        @Override
-        public boolean admits(Mutation mutation) {
-            heldBack = leases.holdBack(new KeyOfMap(mutation.map(), mutation.key()));
-            return !heldBack && promises.admits(mutation);
-        }
     }
 }

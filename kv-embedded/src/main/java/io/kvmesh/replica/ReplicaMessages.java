@@ -8,7 +8,6 @@ import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.MapId;
-import io.kvmesh.model.Mutation;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
@@ -20,6 +19,8 @@ import java.util.List;
 public final class ReplicaMessages {
     /** A partition has at most this many replicas, those of two rings while the ring changes. */
     static final int RECEIVERS_MAX = 2 * KvConfig.REPLICATION_FACTOR_MAX;
+
+    static final int VERSION_BYTES = 16;
 
     private static final int TOMBSTONE_FLAG = 1;
     private static final int EXPIRY_FLAG = 2;
@@ -45,13 +46,13 @@ public final class ReplicaMessages {
 
     /** The most room that {@link #putWrite} needs. */
     public static int writeBytes(Cell cell) {
-        return cellBytes(cell) + Vote.BYTES_MAX;
+        return cellBytes(cell) + WriteKind.BYTES_MAX;
     }
 
     /** A whole write: what {@link #putHead} and {@link #putWrite} put. */
-    public static void putWrite(ByteWriter to, RingEpoch epoch, MapDescriptor map, Key key, Cell cell, Vote vote) {
+    public static void putWrite(ByteWriter to, RingEpoch epoch, MapDescriptor map, Key key, Cell cell, WriteKind kind) {
         putHead(to, epoch, map, key);
-        putWrite(to, cell, vote);
+        putWrite(to, cell, kind);
     }
 
     /** The most room that {@link #putCell} needs. */
@@ -114,24 +115,9 @@ public final class ReplicaMessages {
     }
 
     /** What is to be written. */
-    public static void putWrite(ByteWriter to, Cell cell, Vote vote) {
+    public static void putWrite(ByteWriter to, Cell cell, WriteKind kind) {
         putCell(to, cell);
-        vote.putTo(to);
-    }
-
-    /** The room that {@link #putBallot} needs. */
-    public static final int BALLOT_BYTES = 1 + 16 + 16;
-
-    /**
-     * What is to be promised.
-     *
-     * @param isByClock whether the coordinator's clock gave the stamp, which is refused if it lies far ahead
-     * @param doubted see {@link Replica#promise}
-     */
-    public static void putBallot(ByteWriter to, Version ballot, boolean isByClock, Version doubted) {
-        putVersion(to, ballot);
-        to.putByte(isByClock ? 0 : 1);
-        putVersion(to, doubted);
+        kind.putTo(to);
     }
 
     public static Cell readCell(ByteReader from) {
@@ -179,15 +165,6 @@ public final class ReplicaMessages {
         return new RingEpoch(lineage, number);
     }
 
-    /** What follows the version of a ballot. */
-    static boolean readIsByClock(ByteReader from) {
-        int code = from.readUnsignedByte();
-        if (code > 1) {
-            throw new MalformedBytesException("kind " + code + " of a ballot is not known");
-        }
-        return code == 0;
-    }
-
     static void putEpoch(ByteWriter to, RingEpoch epoch) {
         to.putLong(epoch.lineage()).putLong(epoch.number());
     }
@@ -224,15 +201,15 @@ public final class ReplicaMessages {
     static KeyOfMap readKey(ByteReader from) {
         MapId map = new MapId(from.readLong());
         int descriptorHash = from.readInt();
+        return new KeyOfMap(map, descriptorHash, readStorageKey(from));
+    }
+
+    static Key readStorageKey(ByteReader from) {
         byte[] key = from.readSizedBytes();
         if (key.length < Key.PARTITION_BYTES) {
             throw new MalformedBytesException("a key of " + key.length + " bytes has no partition");
         }
-        return new KeyOfMap(map, descriptorHash, Key.ofStorageBytes(key));
-    }
-
-    static Mutation readMutation(KeyOfMap key, ByteReader from) {
-        return new Mutation(key.map(), key.key(), readCell(from));
+        return Key.ofStorageBytes(key);
     }
 
     /** A short check that two members mean the same by a map. */
@@ -299,7 +276,15 @@ public final class ReplicaMessages {
         /** What there is of keys that follow each other. */
         SCANNED(13),
         /** What there is of each of many keys. */
-        FOUND_MANY(14);
+        FOUND_MANY(14),
+        /** The reply to an accept in protocol version 6. */
+        VOTED(15),
+        /** The ballot is promised. The replica's table and cell follow. */
+        PROMISED_WITH_TABLE(16),
+        /** The ballot is not promised. A version follows that the next one must exceed. */
+        PREPARE_REJECTED(17),
+        /** A cell follows, and the table of its proposal. */
+        CELL_WITH_TABLE(18);
 
         private static final ReplyStatus[] BY_CODE = values();
 

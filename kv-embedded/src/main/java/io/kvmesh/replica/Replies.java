@@ -2,10 +2,8 @@ package io.kvmesh.replica;
 
 import io.kvmesh.api.KvException;
 import io.kvmesh.codec.ByteWriter;
-import io.kvmesh.model.Cell;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.RingEpoch;
-import io.kvmesh.model.Version;
 import io.kvmesh.replica.ReplicaMessages.KeyOfMap;
 import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.replica.RingFence.Verdict;
@@ -26,31 +24,6 @@ public final class Replies {
     public static ByteWriter status(InboundRequest request, ReplyStatus status) {
         ByteWriter reply = request.newReply(SMALL_BYTES);
         ReplicaMessages.putStatus(reply, status);
-        return reply;
-    }
-
-    /** @param neverHad see {@link Replica#neverHad} */
-    static ByteWriter older(InboundRequest request, Version newer, boolean neverHad) {
-        return version(request, ReplyStatus.WRITTEN_BUT_OLDER, newer).putByte(neverHad ? 1 : 0);
-    }
-
-    static ByteWriter version(InboundRequest request, ReplyStatus status, Version version) {
-        ByteWriter reply = status(request, status);
-        ReplicaMessages.putVersion(reply, version);
-        return reply;
-    }
-
-    static ByteWriter cell(InboundRequest request, Cell cell) {
-        ByteWriter reply = request.newReply(SMALL_BYTES + ReplicaMessages.cellBytes(cell));
-        ReplicaMessages.putStatus(reply, ReplyStatus.CELL);
-        ReplicaMessages.putCell(reply, cell);
-        return reply;
-    }
-
-    static ByteWriter promise(InboundRequest request, Promise promise) {
-        ByteWriter reply = request.newReply(SMALL_BYTES + promise.bytes());
-        ReplicaMessages.putStatus(reply, promise.given() ? ReplyStatus.PROMISED : ReplyStatus.NOT_PROMISED);
-        promise.putTo(reply);
         return reply;
     }
 

@@ -15,6 +15,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Objects;
 import java.util.Set;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -125,6 +126,20 @@ final class MapStore {
         return this.<@Nullable SeenCell>ask(current -> {
             Newest newest = find(current, key, true, residentOnly);
             return newest.needsDisk ? null : new SeenCell(newest.cell, current);
+        });
+    }
+
+    /** See {@link StorageEngine#storedVersionNear}. */
+    Version storedVersionNear(Key key, Version version) {
+        return ask(current -> {
+            Newest newest = new Newest(key, false);
+            // The search skips all that has only lower timestamps than this.
+            newest.take(cleared.newest(key, new Version(version.timestampMicros() - 1, version.origin())));
+            if (current.active().timestampMicrosMax() >= version.timestampMicros()) {
+                newest.take(current.active().version(key));
+            }
+            newest.search(current, true);
+            return newest.needsDisk ? StorageEngine.NEEDS_DISK.version() : Objects.requireNonNull(newest.version);
         });
     }
 

@@ -494,6 +494,15 @@ public final class StorageEngine implements AutoCloseable {
     }
 
     /**
+     * The version of a key's cell if that is not older than {@code version}, and otherwise an upper bound of it that is
+     * older. That takes no lookup while timestamps ascend. Like {@link #readVersionResident} it reads no file.
+     */
+    public Version storedVersionNear(MapId map, Key key, Version version) {
+        ensureOpen();
+        return require(map).storedVersionNear(key, version);
+    }
+
+    /**
      * As {@link #read} of each of at most {@link #READ_KEYS_MAX} keys, in their order. Each block is read once for all
      * of them. May read the disk.
      */

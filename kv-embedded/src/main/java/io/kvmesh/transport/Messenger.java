@@ -60,6 +60,11 @@ public interface Messenger {
     /** Whether a session with the current generation of this peer is agreed. */
     boolean hasSession(NodeId peer);
 
+    /** The version of the protocol that is agreed with a peer; 0 if there is no session. */
+    default int versionWith(NodeId peer) {
+        return 0;
+    }
+
     /**
      * Whether more than a quarter of the budget for this peer is held by requests that it has not answered. What can as
      * well be done elsewhere leaves the rest to what only this peer can do.

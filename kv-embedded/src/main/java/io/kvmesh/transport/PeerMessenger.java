@@ -189,7 +189,7 @@ public final class PeerMessenger implements Messenger, PeerSessions, AutoCloseab
         return session != null && session.isAgreed();
     }
 
-    /** The version of the protocol that is agreed with a peer; 0 if there is no session. */
+    @Override
     public int versionWith(NodeId peer) {
         PeerSession session = sessions.get(peer);
         return session == null || !session.isAgreed() ? 0 : session.version;
@@ -342,7 +342,7 @@ public final class PeerMessenger implements Messenger, PeerSessions, AutoCloseab
     @Override
     public void sendOneWay(NodeId to, Verb verb, byte[] payload) {
         PeerSession session = sessions.get(to);
-        if (session != null && session.isAgreed()) {
+        if (session != null && session.isAgreed() && session.version >= FrameHeader.versionOf(verb)) {
             transmit(
                     session.peer,
                     FrameHeader.start(verb, FrameHeader.KIND_ONE_WAY, 0, FrameHeader.NO_DEADLINE, payload.length)

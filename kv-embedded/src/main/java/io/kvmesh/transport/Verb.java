@@ -33,6 +33,8 @@ public enum Verb {
     HINTED_HANDOFF(30),
     /** Tells the holder of a read lease to drop its entry of a key. */
     END_LEASE(31),
+    /** Asks for the turn to update a key, gives it back, or tells who has it. */
+    TURN(32),
     MERKLE(40),
     /** The raw echo that benchmarks compare with. */
     ECHO(60),

@@ -2,7 +2,6 @@ package io.kvmesh.coordinator;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.kvmesh.coordinator.ReadOperation.BackgroundRepair;
 import io.kvmesh.runtime.RandomSource;
 import org.junit.jupiter.api.Test;
 

@@ -20,6 +20,8 @@ import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
+import io.kvmesh.protocol.AppliedTable;
+import io.kvmesh.protocol.Reply;
 import io.kvmesh.replica.RecordingMessenger;
 import io.kvmesh.replica.RecordingMessenger.Sent;
 import io.kvmesh.replica.Refusal;
@@ -66,7 +68,7 @@ class ChangingRingTest {
     private static final MapDescriptor MAP = MapDescriptor.of("cities", "string/1", "string/1");
     private static final Key KEY = Key.of(0, new byte[] {1});
     private static final long FAR_NANOS = Long.MAX_VALUE / 2;
-    private static final long ABOVE_ALL_PAUSES_NANOS = 10 * RingWait.BEHIND_PAUSE_NANOS;
+    private static final long ABOVE_ALL_PAUSES_NANOS = 10 * Driver.RING_BEHIND_PAUSE_NANOS;
     private static final Ring OLD = ring(ONE, TWO, THREE);
     private static final Ring NEW = ring(TWO, THREE, FOUR);
 
@@ -87,6 +89,8 @@ class ChangingRingTest {
                 new StorageConfig(directory, 16, Durability.PERIODIC, 1_000_000, 1 << 20, 1 << 20, 512, 1 << 20);
         engine = StorageEngine.open(config, new DiskFileSystem(), clock, new ManualScheduler(), RandomSource.seeded(1));
         engine.createMap(MAP);
+        Replica replica = new Replica(engine, fence, clock);
+        messenger.serveTurnsOf(replica);
         coordinator = new Coordinator(new CoordinatorContext(
                 SELF,
                 engine,
@@ -96,7 +100,7 @@ class ChangingRingTest {
                 clock,
                 new ManualScheduler(),
                 new ParkingBlocking(clock),
-                new Replica(engine, fence, new SystemClock()),
+                replica,
                 (from, theirs) -> news.add(from.value() + " " + theirs.number()),
                 1_000_000,
                 Optional.of(Duration.ofDays(1))));
@@ -139,7 +143,7 @@ class ChangingRingTest {
         return new ClusterView(SELF, state(number), ring, other, members);
     }
 
-    private WriteOperation write() {
+    private Operation<Void> write() {
         return coordinator.write(
                 MAP, KEY, new byte[] {7}, Cell.NEVER, ConsistencyLevel.QUORUM, Quorum.STRICT, false, FAR_NANOS);
     }
@@ -182,7 +186,7 @@ class ChangingRingTest {
     @Test
     void aWriteGoesToBothRingsAndNeedsTheQuorumOfEach() {
         view.set(view(2, OLD, NEW, ALL));
-        WriteOperation operation = write();
+        Operation<Void> operation = write();
         List<Sent> sent = messenger.takeSent();
         assertThat(receivers(sent)).containsExactlyInAnyOrder(ONE, TWO, THREE, FOUR);
         assertThat(sent).allSatisfy(each -> assertThat(epochOf(each)).isEqualTo(state(2)));
@@ -198,7 +202,7 @@ class ChangingRingTest {
     @Test
     void aWriteFailsWhenTheOtherRingHasNoQuorum() {
         view.set(view(2, NEW, OLD, ALL));
-        WriteOperation operation = write();
+        Operation<Void> operation = write();
         acknowledge(round(0), THREE, FOUR);
         round(0).onReply(ONE, RecordingMessenger.refusal(Refusal.READ_ONLY, "disk is full"));
         round(0).onReply(TWO, RecordingMessenger.refusal(Refusal.READ_ONLY, "disk is full"));
@@ -212,7 +216,7 @@ class ChangingRingTest {
     @Test
     void aWriteNeedsEnoughThatAreAliveInBothRings() {
         view.set(view(2, OLD, NEW, List.of(ONE, TWO, SELF)));
-        WriteOperation operation = write();
+        Operation<Void> operation = write();
         assertThat(operation.failureNow())
                 .isInstanceOf(UnavailableException.class)
                 .hasMessageContaining("needs 2 replicas of 3, 1 alive")
@@ -224,7 +228,7 @@ class ChangingRingTest {
     @Test
     void anotherRingWithTheSameReplicasIsNoOtherGroup() {
         view.set(view(2, OLD, ring(ONE, TWO, THREE), ALL));
-        WriteOperation operation = write();
+        Operation<Void> operation = write();
         acknowledge(round(0), ONE, THREE);
         assertThat(operation.isDone()).isTrue();
     }
@@ -244,7 +248,7 @@ class ChangingRingTest {
     /** Somebody may have built on the copy that one replica has. */
     @Test
     void aWriteThatSomeTookBeforeTheRingChangedIsLookedForByTheNextRing() {
-        WriteOperation operation = write();
+        Operation<Void> operation = write();
         messenger.takeSent();
         acknowledge(round(0), ONE);
         refuse(round(0), Refusal.RING_STALE, 3, TWO, THREE);
@@ -266,7 +270,7 @@ class ChangingRingTest {
     /** Nobody has it, so nobody can have built on it. */
     @Test
     void aWriteThatNobodyTookBeforeTheRingChangedIsSentByTheNextRing() {
-        WriteOperation operation = write();
+        Operation<Void> operation = write();
         messenger.takeSent();
         refuse(round(0), Refusal.RING_STALE, 3, ONE, TWO, THREE);
         view.set(view(3, NEW, null, ALL));
@@ -281,22 +285,41 @@ class ChangingRingTest {
 
     @Test
     void aWriteWhoseReplicasAreBehindIsSentAgainAfterAPause() {
-        WriteOperation operation = write();
+        Operation<Void> operation = write();
         messenger.takeSent();
         long beforeNanos = clock.monotonicNanos();
-        refuse(round(0), Refusal.RING_BEHIND, 0, ONE, TWO);
-        round(0).onTick(beforeNanos + RingWait.BEHIND_PAUSE_NANOS - 1);
+        refuse(round(0), Refusal.RING_BEHIND, 0, ONE, TWO, THREE);
+        round(0).onTick(beforeNanos + Driver.RING_BEHIND_PAUSE_NANOS - 1);
         assertThat(messenger.takeSent()).as("not at once").isEmpty();
         round(0).onTick(clock.monotonicNanos() + ABOVE_ALL_PAUSES_NANOS);
         assertThat(messenger.takeSent()).hasSize(3);
-        acknowledge(round(1), ONE, TWO);
+        acknowledge(round(0), ONE, TWO);
         assertThat(operation.isDone()).isTrue();
-        assertThat(news).containsExactly("1 0", "2 0");
+        assertThat(operation.failureNow()).isNull();
+        assertThat(news).containsExactly("1 0", "2 0", "3 0");
+    }
+
+    /** The silent replica may have the first cell, so the second attempt begins with a prepare. */
+    @Test
+    void aWriteWhoseReplicasAreBehindOrSilentIsPreparedAfterAPause() {
+        Operation<Void> operation = write();
+        messenger.takeSent();
+        refuse(round(0), Refusal.RING_BEHIND, 0, ONE, TWO);
+        round(0).onTick(clock.monotonicNanos() + ABOVE_ALL_PAUSES_NANOS);
+        assertThat(messenger.takeSent()).hasSize(3).allMatch(each -> each.verb() == Verb.PROMISE);
+        ReplyHandler prepare = round(1);
+        for (NodeId replica : List.of(ONE, TWO)) {
+            prepare.onReply(replica, RecordingMessenger.reply(new Reply.Promise(null, AppliedTable.EMPTY)));
+        }
+        assertThat(messenger.takeSent()).hasSize(3).allMatch(each -> each.verb() == Verb.REPLICA_WRITE);
+        acknowledge(round(2), ONE, TWO);
+        assertThat(operation.isDone()).isTrue();
+        assertThat(operation.failureNow()).isNull();
     }
 
     @Test
     void oneReplicaThatIsStaleIsOnlyAFailedOne() {
-        WriteOperation operation = write();
+        Operation<Void> operation = write();
         refuse(round(0), Refusal.RING_STALE, 3, ONE);
         acknowledge(round(0), TWO, THREE);
         assertThat(operation.isDone()).isTrue();
@@ -306,7 +329,7 @@ class ChangingRingTest {
 
     @Test
     void onlyTheDeadlineEndsTheWaitAndTheErrorSaysWhy() {
-        WriteOperation write = write();
+        Operation<Void> write = write();
         ReadOperation read = read();
         refuse(round(0), Refusal.RING_STALE, 3, ONE, TWO);
         refuse(round(1), Refusal.RING_STALE, 3, ONE, TWO);
@@ -326,7 +349,7 @@ class ChangingRingTest {
 
     @Test
     void aRingWithTooFewAliveIsWaitedForToo() {
-        WriteOperation operation = write();
+        Operation<Void> operation = write();
         refuse(round(0), Refusal.RING_STALE, 3, ONE, TWO, THREE);
         messenger.takeSent();
         view.set(view(3, NEW, null, List.of(TWO, SELF)));
@@ -343,7 +366,7 @@ class ChangingRingTest {
     /** The last answer comes while another attempt is made, for which too few are alive. */
     @Test
     void anAnswerDuringAnAttemptDoesNotEndTheWait() {
-        WriteOperation write = write();
+        Operation<Void> write = write();
         ReadOperation read = read();
         ReplyHandler writing = round(0);
         ReplyHandler reading = round(1);
@@ -374,7 +397,7 @@ class ChangingRingTest {
 
     @Test
     void aFailureOfTheSecondRoundDoesNotForgetThatTheFirstMayHaveWritten() {
-        WriteOperation operation = write();
+        Operation<Void> operation = write();
         acknowledge(round(0), ONE);
         refuse(round(0), Refusal.RING_STALE, 3, TWO, THREE);
         view.set(view(3, NEW, null, ALL));
@@ -385,7 +408,11 @@ class ChangingRingTest {
                 break;
             }
         }
-        assertThat(operation.failureNow()).isInstanceOf(WriteTimeoutException.class);
+        assertThat(operation.failureNow())
+                .isInstanceOfSatisfying(
+                        StoreReadOnlyException.class,
+                        failure -> assertThat(failure.outcome()).isEqualTo(KvException.Outcome.UNKNOWN))
+                .hasMessageContaining("may or may not be written");
     }
 
     @Test
@@ -410,7 +437,7 @@ class ChangingRingTest {
     void thisMembersOwnCopyPassesTheFence() {
         fence.adopt(state(3), new long[] {3});
         view.set(view(2, ring(SELF), null, ALL));
-        WriteOperation write = write();
+        Operation<Void> write = write();
         ReadOperation read = read();
         assertThat(write.isDone()).isFalse();
         assertThat(read.isDone()).isFalse();

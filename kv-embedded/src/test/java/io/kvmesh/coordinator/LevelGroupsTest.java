@@ -4,11 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.MemberState;
-import io.kvmesh.coordinator.QuorumTracker.Verdict;
 import io.kvmesh.coordinator.ReplicaPlan.ReplicaGroup;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
+import io.kvmesh.protocol.Quorum;
 import io.kvmesh.ring.Partitioner;
 import io.kvmesh.ring.Replication;
 import io.kvmesh.ring.Ring;
@@ -139,25 +139,17 @@ class LevelGroupsTest {
                     .as("%s of %s with %s alive", level, replicas, answered)
                     .isEqualTo(enough);
             if (reachable) {
-                assertThat(verdict(plan, answered))
+                assertThat(isReached(plan, answered))
                         .as("%s of %s with answers of %s", level, replicas, answered)
-                        .isEqualTo(enough ? Verdict.REACHED : Verdict.IMPOSSIBLE);
+                        .isEqualTo(enough);
             }
         }
         return sets;
     }
 
-    /** After some succeeded and all others failed. */
-    private static Verdict verdict(ReplicaPlan plan, Set<NodeId> answered) {
-        QuorumTracker tracker = new QuorumTracker(plan.targets(), plan.groups());
-        for (NodeId target : plan.targets()) {
-            if (answered.contains(target)) {
-                tracker.recordSuccess(target);
-            } else {
-                tracker.recordFailure(target);
-            }
-        }
-        return tracker.verdict();
+    private static boolean isReached(ReplicaPlan plan, Set<NodeId> answered) {
+        Quorum quorum = plan.quorum();
+        return quorum.isReachedBy(Quorum.setOf(quorum.replicas(), List.copyOf(answered)));
     }
 
     @Test
@@ -195,9 +187,9 @@ class LevelGroupsTest {
         Set<NodeId> all = new TreeSet<>(after.replicasOf(0));
         ReplicaPlan plan = ReplicaPlan.ofWrite(view(before, after, all), 0, ConsistencyLevel.LOCAL_QUORUM);
         assertThat(plan.targets()).containsExactlyInAnyOrderElementsOf(all);
-        assertThat(verdict(plan, Set.of(node(0, 0)))).isEqualTo(Verdict.IMPOSSIBLE);
-        assertThat(verdict(plan, Set.of(node(0, 1), node(0, 2)))).isEqualTo(Verdict.IMPOSSIBLE);
-        assertThat(verdict(plan, Set.of(node(0, 0), node(0, 2)))).isEqualTo(Verdict.REACHED);
+        assertThat(isReached(plan, Set.of(node(0, 0)))).isFalse();
+        assertThat(isReached(plan, Set.of(node(0, 1), node(0, 2)))).isFalse();
+        assertThat(isReached(plan, Set.of(node(0, 0), node(0, 2)))).isTrue();
     }
 
     @Test

@@ -8,6 +8,7 @@ import io.kvmesh.api.KvException;
 import io.kvmesh.api.KvException.Outcome;
 import io.kvmesh.api.MemberState;
 import io.kvmesh.api.ReadTimeoutException;
+import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.coordinator.Coordinator.Quorum;
 import io.kvmesh.membership.ClusterView;
@@ -17,15 +18,11 @@ import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
-import io.kvmesh.model.Version;
-import io.kvmesh.replica.Promise;
-import io.kvmesh.replica.Promise.Remembered;
 import io.kvmesh.replica.RecordingMessenger;
 import io.kvmesh.replica.Refusal;
 import io.kvmesh.replica.Replica;
 import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.replica.RingFence;
-import io.kvmesh.replica.Vote;
 import io.kvmesh.ring.Partitioner;
 import io.kvmesh.ring.Ring;
 import io.kvmesh.ring.Token;
@@ -115,7 +112,7 @@ class OutcomeRaceTest {
     void aWriteEndsOnceAsItsRepliesAllow() throws Exception {
         Coordinator coordinator = new Coordinator(context());
         for (int round = 0; round < ROUNDS; round++) {
-            WriteOperation operation = coordinator.write(
+            Operation<Void> operation = coordinator.write(
                     MAP,
                     KEY,
                     new byte[] {1},
@@ -165,7 +162,7 @@ class OutcomeRaceTest {
         for (NodeId replica : REPLICAS) {
             Reply reply = choice.get(random.nextInt(choice.size()));
             replies.add(reply);
-            events.add(() -> give(exchange, operation instanceof WriteOperation, replica, reply));
+            events.add(() -> give(exchange, !(operation instanceof ReadOperation), replica, reply));
         }
         events.add(random.nextInt(2) == 0 ? operation::expire : () -> exchange.onTick(DEADLINE_NANOS));
         threads.race(events);
@@ -180,63 +177,21 @@ class OutcomeRaceTest {
     }
 
     private static void give(ReplyHandler exchange, boolean isWrite, NodeId from, Reply reply) {
-        byte[] version = new ByteWriter(17)
-                .putLong(Long.MAX_VALUE / 2)
-                .putLong(1)
-                .putByte(0)
-                .toBytes();
-        ReplyStatus newer = isWrite ? ReplyStatus.WRITTEN_BUT_OLDER : ReplyStatus.VERSION;
+        ByteWriter version = new ByteWriter(17).putLong(Long.MAX_VALUE / 2).putLong(1);
+        ByteReader newer = isWrite
+                ? RecordingMessenger.reply(
+                        ReplyStatus.WRITTEN_BUT_OLDER, version.putByte(0).toBytes())
+                : RecordingMessenger.reply(ReplyStatus.VERSION, version.toBytes());
         switch (reply) {
             case WRITTEN -> exchange.onReply(from, RecordingMessenger.reply(ReplyStatus.WRITTEN));
             case ABSENT -> exchange.onReply(from, RecordingMessenger.reply(ReplyStatus.ABSENT));
-            case NEWER -> exchange.onReply(from, RecordingMessenger.reply(newer, version));
+            case NEWER -> exchange.onReply(from, newer);
             case OVERLOADED -> exchange.onFailure(from, ReplyHandler.Failure.OVERLOADED);
             case BEHIND ->
                 exchange.onReply(from, RecordingMessenger.refusalByRing(Refusal.RING_BEHIND, RingEpoch.NONE));
             case FAILED -> exchange.onReply(from, RecordingMessenger.refusal(Refusal.FAILED, "disk is full"));
             case SILENT -> {}
         }
-    }
-
-    @Test
-    void aLateReplyToABallotDoesNotChangeADecisionUnderWay() {
-        CoordinatorContext context = context();
-        ReplicaPlan plan = ReplicaPlan.ofWrite(context.view().get(), 0, ConsistencyLevel.QUORUM);
-        ConditionalOperation<Void> operation = new ConditionalOperation<>(
-                context,
-                MAP,
-                KEY,
-                ConsistencyLevel.QUORUM,
-                cell -> Step.keep(null),
-                ConditionalOperation.Where.ANYWHERE,
-                DEADLINE_NANOS);
-        Remembered merge = new Remembered(new Version(103, SELF), new Version(100, SELF));
-        Remembered laterSet = new Remembered(new Version(106, SELF), Remembered.FORGOTTEN);
-        Cell present = Cell.of(new byte[] {2}, laterSet.version());
-        WriteRound proposal = new WriteRound(
-                context,
-                operation,
-                MAP,
-                KEY,
-                Cell.of(new byte[] {1}, merge.version()),
-                Vote.computedFrom(merge.base(), List.of()),
-                0,
-                plan,
-                List.of());
-        Ballot ballot = new Ballot(new Version(109, SELF), false, 0);
-        PromiseRound round = new PromiseRound(context, operation, MAP, KEY, ballot, merge.version(), plan);
-        // A closed round collects replies and leaves the decision to this test.
-        round.close();
-        Promise withMerge = new Promise(true, present, Vote.NOTHING, List.of(merge, laterSet), List.of(), 0);
-        round.onPromise(REPLICAS.get(0), new Promise(true, present, Vote.NOTHING, List.of(laterSet), List.of(), 0));
-        round.onPromise(REPLICAS.get(1), withMerge);
-
-        Ancestry underWay = new Ancestry(round, round.snapshot(), List.of(proposal));
-        round.onPromise(REPLICAS.get(2), withMerge);
-
-        assertThat(underWay.fateOf(proposal, present)).isEqualTo(Ancestry.Fate.UNKNOWN);
-        assertThat(new Ancestry(round, round.snapshot(), List.of(proposal)).fateOf(proposal, present))
-                .isEqualTo(Ancestry.Fate.OVERWRITTEN);
     }
 
     private static long count(List<Reply> replies, Reply wanted) {
@@ -253,6 +208,8 @@ class OutcomeRaceTest {
         }
         ClusterView view = new ClusterView(SELF, Ring.of(partitioner, 3, tokens), members);
         SystemClock clock = new SystemClock();
+        Replica replica = new Replica(Objects.requireNonNull(engine), new RingFence(), clock);
+        messenger.serveTurnsOf(replica);
         return new CoordinatorContext(
                 SELF,
                 Objects.requireNonNull(engine),
@@ -262,7 +219,7 @@ class OutcomeRaceTest {
                 clock,
                 new ManualScheduler(),
                 new ParkingBlocking(clock),
-                new Replica(Objects.requireNonNull(engine), new RingFence(), new SystemClock()),
+                replica,
                 (from, theirs) -> {},
                 1_000_000,
                 Optional.of(Duration.ofMillis(1)));

@@ -22,6 +22,9 @@ import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
+import io.kvmesh.protocol.AppliedTable;
+import io.kvmesh.protocol.Reply;
+import io.kvmesh.protocol.Request;
 import io.kvmesh.replica.RecordingMessenger;
 import io.kvmesh.replica.RecordingMessenger.Sent;
 import io.kvmesh.replica.Refusal;
@@ -52,6 +55,7 @@ import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -91,7 +95,7 @@ class WriteOutcomeTest {
 
     @Test
     void aWriteWhoseSecondStampIsRefusedMayBeThereWithTheFirstOne() {
-        WriteOperation operation = write(coordinator(inTheWest()), ConsistencyLevel.ONE);
+        Operation<Void> operation = write(coordinator(inTheWest()), ConsistencyLevel.ONE);
         answerWithNewer(round(0), TWO);
         assertThat(operation.isDone()).isFalse();
         for (NodeId replica : List.of(ONE, TWO, THREE)) {
@@ -103,8 +107,8 @@ class WriteOutcomeTest {
     @Test
     void aWriteIsNotDoneWhereAnOlderVersionThanThatOfALaterWriteHidesIt() {
         Coordinator coordinator = coordinator(view(Replication.of(3), List.of(ONE, TWO, SELF), List.of()));
-        WriteOperation first = write(coordinator, ConsistencyLevel.QUORUM);
-        WriteOperation second = write(coordinator, ConsistencyLevel.QUORUM);
+        Operation<Void> first = write(coordinator, ConsistencyLevel.QUORUM);
+        Operation<Void> second = write(coordinator, ConsistencyLevel.QUORUM);
         ReplyHandler firstRound = round(0);
         assertThat(messenger.waiting()).as("the second one waits for the first").hasSize(1);
         byte[] newer = newerVersion();
@@ -120,7 +124,7 @@ class WriteOutcomeTest {
     @Test
     void aWriteIsNotOvertakenUnlessAWholeQuorumHasToldWhatItHad() {
         List<NodeId> replicas = List.of(ONE, TWO, THREE, FOUR);
-        WriteOperation operation =
+        Operation<Void> operation =
                 write(coordinator(view(Replication.of(4), replicas, List.of())), ConsistencyLevel.QUORUM);
         ReplyHandler first = round(0);
         List.of(ONE, TWO).forEach(replica -> first.onReply(replica, neverHad(100_000)));
@@ -134,7 +138,7 @@ class WriteOutcomeTest {
 
     @Test
     void aWriteIsOvertakenOnceAWholeQuorumHasToldWhatItHad() {
-        WriteOperation operation = write(coordinator(inTheWest()), ConsistencyLevel.QUORUM);
+        Operation<Void> operation = write(coordinator(inTheWest()), ConsistencyLevel.QUORUM);
         ReplyHandler first = round(0);
         List.of(ONE, TWO).forEach(replica -> first.onReply(replica, neverHad(100_000)));
 
@@ -147,7 +151,7 @@ class WriteOutcomeTest {
 
     @Test
     void aWriteIsOvertakenOnAReplicaThatHasToldWhatItHad() {
-        WriteOperation operation =
+        Operation<Void> operation =
                 write(coordinator(view(Replication.of(2), List.of(ONE, TWO), List.of())), ConsistencyLevel.QUORUM);
         round(0).onReply(ONE, neverHad(100_000));
 
@@ -169,7 +173,7 @@ class WriteOutcomeTest {
 
     @Test
     void aWriteThatCannotBeStampedAgainMayBeThereWithTheFirstStamp() {
-        WriteOperation operation = write(coordinator(inTheWest()), ConsistencyLevel.ONE);
+        Operation<Void> operation = write(coordinator(inTheWest()), ConsistencyLevel.ONE);
         messenger.setFull();
         answerWithNewer(round(0), TWO);
         assertMaybeWritten(operation);
@@ -180,7 +184,7 @@ class WriteOutcomeTest {
     void aWriteThatWasCarriedMayBeWhereOnlyTheCarrierReaches() {
         messenger.endSession(TWO);
         messenger.endSession(THREE);
-        WriteOperation operation = write(coordinator(inTheWestAndAway()), ConsistencyLevel.ONE);
+        Operation<Void> operation = write(coordinator(inTheWestAndAway()), ConsistencyLevel.ONE);
         messenger.takeSent();
         round(0).onReply(ONE, RecordingMessenger.refusal(Refusal.READ_ONLY, "disk is full"));
         round(0).onTick(clock.monotonicNanos() + TIMEOUT_NANOS / 4);
@@ -194,7 +198,7 @@ class WriteOutcomeTest {
 
     @Test
     void aWriteThatWasCarriedMayBeThereAlthoughTheSecondCopyIsRefused() {
-        WriteOperation operation = write(coordinator(inTheWestAndAway()), ConsistencyLevel.ONE);
+        Operation<Void> operation = write(coordinator(inTheWestAndAway()), ConsistencyLevel.ONE);
         round(0).onReply(ONE, RecordingMessenger.refusal(Refusal.READ_ONLY, "disk is full"));
         messenger.takeSent();
         round(0).onTick(clock.monotonicNanos() + TIMEOUT_NANOS / 4);
@@ -207,7 +211,7 @@ class WriteOutcomeTest {
     @Test
     void aWriteIsNotDoneWhereNobodyInTheOtherDataCentreCouldBeReached() {
         List.of(ONE, TWO, THREE).forEach(messenger::endSession);
-        WriteOperation operation = write(coordinator(inTheWestAndAway()), ConsistencyLevel.ONE);
+        Operation<Void> operation = write(coordinator(inTheWestAndAway()), ConsistencyLevel.ONE);
         for (Sent each : messenger.takeSent()) {
             round(0).onFailure(each.to(), Failure.NO_SESSION);
         }
@@ -222,12 +226,12 @@ class WriteOutcomeTest {
     void aWriteThatWasSentMayBeThereAlthoughThisMemberIsClosedMeanwhile() {
         Coordinator coordinator = coordinator(view(
                 Replication.perDataCenter(Map.of("west", 3, "east", 1)), List.of(ONE, TWO, THREE, SELF), List.of()));
-        WriteOperation first = write(coordinator, ConsistencyLevel.QUORUM);
+        Operation<Void> first = write(coordinator, ConsistencyLevel.QUORUM);
         List.of(ONE, TWO, THREE).forEach(replica -> written(round(0), replica));
         assertThat(first.isDone()).isTrue();
         messenger.takeSent();
         engine.close();
-        WriteOperation second = write(coordinator, ConsistencyLevel.ALL);
+        Operation<Void> second = write(coordinator, ConsistencyLevel.ALL);
         assertThat(messenger.takeSent()).isNotEmpty();
         written(round(0), ONE);
         assertMaybeWritten(second);
@@ -259,32 +263,76 @@ class WriteOutcomeTest {
         assertThat(failure.retryable()).isFalse();
     }
 
-    /**
-     * When the one that leads is over, those begin anew that took part in what it proposed before and know no result.
-     * Who learned it later would be counted twice.
-     */
     @Test
-    void whoLeadsAChangeOfManyLearnsTheResultLast() {
+    void eachPaxosRepairOfAKeyWaitsForAllReplicasAndReportsOnce() {
         Coordinator coordinator = coordinator(inTheWest());
         List<String> told = new ArrayList<>();
         Cell cell = Cell.of(new byte[] {1}, new Version(2, ONE));
-        for (String name : List.of("leader", "second", "third")) {
+        for (String name : List.of("first", "second")) {
             coordinator.settle(MAP, KEY, cell, settled -> told.add(name + " " + settled));
         }
-        ReplyHandler ballot = round(0);
-        byte[] promiseOfNothing = new byte[8 + 1 + 1 + 1];
-        ballot.onReply(ONE, RecordingMessenger.reply(ReplyStatus.PROMISED, promiseOfNothing));
-        ballot.onReply(TWO, RecordingMessenger.reply(ReplyStatus.PROMISED, promiseOfNothing));
-        assertThat(told).as("the third replica may have something newer").isEmpty();
-        ballot.onReply(THREE, RecordingMessenger.reply(ReplyStatus.PROMISED, promiseOfNothing));
+        ReplyHandler prepare = round(0);
+        assertThat(messenger.takeSent())
+                .extracting(Sent::verb)
+                .containsExactly(Verb.PROMISE, Verb.PROMISE, Verb.PROMISE);
+        promise(prepare, null, ONE, TWO);
+        assertThat(messenger.takeSent())
+                .as("the third replica may have a newer cell")
+                .isEmpty();
+        promise(prepare, null, THREE);
+        Cell proposed =
+                ((Request.Accept) messenger.takeSent().get(0).keyRequest().request()).cell();
+        assertThat(proposed.value()).isEqualTo(cell.value());
         ReplyHandler votes = round(0);
-        assertThat(messenger.takeSent().get(5).verb()).isEqualTo(Verb.REPLICA_WRITE);
-        written(votes, ONE);
-        written(votes, TWO);
-        assertThat(told).containsExactly("second true", "third true", "leader true");
+        List.of(ONE, TWO, THREE).forEach(replica -> written(votes, replica));
+        assertThat(told).containsExactly("first true");
+
+        promise(round(0), proposed, ONE, TWO, THREE);
+        assertThat(told).containsExactly("first true", "second true");
     }
 
-    private static void assertMaybeWritten(WriteOperation operation) {
+    /** The first promise is older than the second call, which could miss a write that completed in between. */
+    @Test
+    void aCallThatBeginsDuringAPrepareGetsAPrepareOfItsOwn() {
+        CoordinatorContext context = context(inTheWest());
+        KeyQueues queues = new KeyQueues(context.replica().turns(), clock, context.scheduler(), 1, TIMEOUT_NANOS);
+        Operation<Cell> first = look(context, queues);
+        List<NodeId> asked = messenger.takeSent().stream().map(Sent::to).toList();
+        promise(round(0), null, asked.get(0));
+        Operation<Cell> second = look(context, queues);
+        promise(round(0), null, asked.get(1));
+
+        assertThat(first.isDone()).isTrue();
+        assertThat(second.isDone()).isFalse();
+        assertThat(messenger.takeSent()).extracting(Sent::verb).containsExactly(Verb.PROMISE, Verb.PROMISE);
+    }
+
+    /** Starts a conditional call that changes nothing. */
+    private Operation<Cell> look(CoordinatorContext context, KeyQueues queues) {
+        long deadlineNanos = clock.monotonicNanos() + TIMEOUT_NANOS;
+        return queues.add(QueuedCall.<Cell>conditional(
+                context, MAP, KEY, ConsistencyLevel.QUORUM, Step::keep, UpdateOperation.Where.INLINE, deadlineNanos));
+    }
+
+    private static void promise(ReplyHandler round, @Nullable Cell cell, NodeId... replicas) {
+        for (NodeId replica : replicas) {
+            round.onReply(replica, RecordingMessenger.reply(new Reply.Promise(cell, AppliedTable.EMPTY)));
+        }
+    }
+
+    @Test
+    void eachReplicaGetsTheFormOfItsProtocolVersion() {
+        messenger.setVersion(TWO, 5);
+        write(coordinator(inTheWest()), ConsistencyLevel.QUORUM);
+        List<Sent> sent = messenger.takeSent();
+        assertThat(sent).extracting(Sent::to).containsExactly(ONE, TWO, THREE);
+        assertThat(sent.get(0).payload())
+                .endsWith(7, 5, 0, 0xFF)
+                .isEqualTo(sent.get(2).payload());
+        assertThat(sent.get(1).payload()).endsWith(7, 0);
+    }
+
+    private static void assertMaybeWritten(Operation<Void> operation) {
         assertThat(operation.failureNow())
                 .isInstanceOf(WriteTimeoutException.class)
                 .hasMessageContaining("may or may not be written")
@@ -313,14 +361,7 @@ class WriteOutcomeTest {
                 .toBytes();
     }
 
-    /** Its own copy may be written by a thread of the transport, which must never wait for a sync. */
-    @Test
-    void theWriteOfAMemberLeavesSyncsToTheLogLane() {
-        assertThat(write(coordinator(inTheWest()), ConsistencyLevel.ONE).isAwaitedAlone())
-                .isFalse();
-    }
-
-    private WriteOperation write(Coordinator coordinator, ConsistencyLevel level) {
+    private Operation<Void> write(Coordinator coordinator, ConsistencyLevel level) {
         return coordinator.write(
                 MAP,
                 KEY,
@@ -359,9 +400,15 @@ class WriteOutcomeTest {
     }
 
     private Coordinator coordinator(ClusterView view) {
+        return new Coordinator(context(view));
+    }
+
+    private CoordinatorContext context(ClusterView view) {
         RingFence fence = new RingFence();
         fence.adopt(view.epoch(), view.changedAt());
-        return new Coordinator(new CoordinatorContext(
+        Replica replica = new Replica(engine, fence, clock);
+        messenger.serveTurnsOf(replica);
+        return new CoordinatorContext(
                 SELF,
                 engine,
                 messenger,
@@ -370,9 +417,9 @@ class WriteOutcomeTest {
                 clock,
                 new ManualScheduler(),
                 new ParkingBlocking(clock),
-                new Replica(engine, fence, new SystemClock()),
+                replica,
                 (from, theirs) -> {},
                 TIMEOUT_NANOS,
-                Optional.empty()));
+                Optional.empty());
     }
 }

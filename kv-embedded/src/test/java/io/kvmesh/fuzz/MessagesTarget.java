@@ -8,6 +8,7 @@ import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.KeySpan;
+import io.kvmesh.replica.KeyMessagesInput;
 import java.io.File;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
@@ -26,7 +27,7 @@ import java.util.stream.Stream;
 /**
  * Every static method of the library that reads from a {@link ByteReader}: gossip, the ring, requests and answers of
  * replicas, repair, items of the manifest, parts of tables. They are found by their signatures, so a new one is a
- * target from its first day.
+ * target from its first day. Those that need a verb or a status are added by hand.
  *
  * <p>The first byte of an input chooses the method. With an odd second one, a right checksum is put where gossip and
  * the ring have theirs.
@@ -73,6 +74,8 @@ final class MessagesTarget implements FuzzTarget {
                 }
             }
         }
+        decoders.add(KeyMessagesInput.class.getMethod("readRequest", ByteReader.class));
+        decoders.add(KeyMessagesInput.class.getMethod("readReply", ByteReader.class));
         decoders.forEach(decoder -> decoder.setAccessible(true));
         assertThat(decoders).hasSizeBetween(40, 256);
     }
@@ -103,7 +106,21 @@ final class MessagesTarget implements FuzzTarget {
             }
             samples.add(Arrays.copyOf(sample.array(), sample.position()));
         }
+        for (byte[] request : KeyMessagesInput.requests()) {
+            samples.add(sampleFor(decoders.size() - 2, request));
+        }
+        for (byte[] reply : KeyMessagesInput.replies()) {
+            samples.add(sampleFor(decoders.size() - 1, reply));
+        }
         return samples;
+    }
+
+    private static byte[] sampleFor(int decoder, byte[] payload) {
+        return ByteBuffer.allocate(2 + payload.length)
+                .put((byte) decoder)
+                .put((byte) 0)
+                .put(payload)
+                .array();
     }
 
     @Override

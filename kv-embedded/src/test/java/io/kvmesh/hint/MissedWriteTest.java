@@ -20,7 +20,7 @@ import io.kvmesh.replica.Refusal;
 import io.kvmesh.replica.Replica;
 import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.replica.RingFence;
-import io.kvmesh.replica.Vote;
+import io.kvmesh.replica.WriteKind;
 import io.kvmesh.ring.Partitioner;
 import io.kvmesh.ring.Ring;
 import io.kvmesh.ring.Token;
@@ -109,8 +109,8 @@ class MissedWriteTest {
         private boolean isStampDoubted;
 
         @Override
-        public Vote voteForHints() {
-            return Vote.PLAIN;
+        public WriteKind kindOfHints() {
+            return WriteKind.PLAIN;
         }
 
         @Override

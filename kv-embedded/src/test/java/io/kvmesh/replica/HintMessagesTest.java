@@ -40,7 +40,7 @@ class HintMessagesTest {
             assertThat(read.map()).isEqualTo(MAP.id());
             assertThat(read.key()).isEqualTo(KEY);
             assertThat(read.cell()).isEqualTo(cell);
-            assertThat(read.vote()).isEqualTo(Vote.DECIDED);
+            assertThat(read.kind()).isEqualTo(WriteKind.DECIDED);
             assertThat(read.isOf(MAP)).isTrue();
             assertThat(read.isOf(MapDescriptor.of("places", "string.1", "kryo.1")))
                     .isFalse();
@@ -58,7 +58,7 @@ class HintMessagesTest {
 
     private static byte[] encode(Cell cell) {
         ByteWriter writer = new ByteWriter(16);
-        HintMessages.putRequest(writer, MAP, KEY, TARGET, cell, Vote.DECIDED);
+        HintMessages.putRequest(writer, MAP, KEY, TARGET, cell, WriteKind.DECIDED);
         assertThat(writer.length()).isLessThanOrEqualTo(HintMessages.requestBytes(KEY, cell));
         return writer.toBytes();
     }

@@ -91,7 +91,7 @@ class PromiseBoundTest {
     void closingKeepsOnlyWhatWasPromisedAndAFutureBallotBindsOnlyItsKey() {
         promise(KEY, now);
         promise(OTHER, future);
-        bound.close(store);
+        bound.close(store, Long.MAX_VALUE);
         assertThat(stored().micros(KEY)).isEqualTo(now);
         assertThat(stored().micros(OTHER)).isEqualTo(future + LEAD_MICROS);
         assertThat(bound.covers(KEY, now + 1)).isFalse();
@@ -105,7 +105,7 @@ class PromiseBoundTest {
         next.load(store);
         next.raise(KEY, now, results::add);
         save();
-        next.close(store);
+        next.close(store, Long.MAX_VALUE);
         assertThat(stored().allMicros()).isEqualTo(past + LEAD_MICROS);
     }
 
@@ -115,7 +115,7 @@ class PromiseBoundTest {
         clock.correct(now - future - LEAD_MICROS_MIN);
         promise(OTHER, future + LEAD_MICROS_MIN / 2);
         assertThat(stored().keysMicros()).isEmpty();
-        bound.close(store);
+        bound.close(store, Long.MAX_VALUE);
         assertThat(stored().micros(KEY)).isEqualTo(future + LEAD_MICROS);
     }
 
@@ -140,7 +140,7 @@ class PromiseBoundTest {
         }
         assertThat(results).singleElement().isInstanceOf(OverloadedException.class);
         results.clear();
-        bound.close(store);
+        bound.close(store, Long.MAX_VALUE);
         bound.raise(KEY, now, results::add);
         save();
         assertThat(results).hasSize(PromiseBound.WAITING_MAX + 1).allMatch(StoreClosedException.class::isInstance);

@@ -3,8 +3,15 @@ package io.kvmesh.replica;
 import io.kvmesh.api.OverloadedException;
 import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.KeyOfMap;
+import io.kvmesh.model.MapId;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
+import io.kvmesh.protocol.Arbiter.Claim;
+import io.kvmesh.protocol.Reply;
+import io.kvmesh.protocol.Request;
+import io.kvmesh.replica.KeyMessages.Form;
 import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.transport.Messenger;
 import io.kvmesh.transport.Messenger.ReplyHandler;
@@ -13,9 +20,11 @@ import io.kvmesh.transport.Verb;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.SortedMap;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.ConcurrentSkipListSet;
@@ -29,6 +38,9 @@ public final class RecordingMessenger implements Messenger {
     private final Set<NodeId> unreachable = new ConcurrentSkipListSet<>();
     private final Set<NodeId> unmet = new ConcurrentSkipListSet<>();
     private final ConcurrentLinkedQueue<Sent> sent = new ConcurrentLinkedQueue<>();
+    private final ConcurrentLinkedQueue<Sent> sentOneWay = new ConcurrentLinkedQueue<>();
+    private final Map<NodeId, Integer> versions = new ConcurrentHashMap<>();
+    private final Map<Verb, RequestHandler> handlers = new ConcurrentHashMap<>();
     private volatile boolean full;
 
     /** One request. Its payload is not changed. */
@@ -49,6 +61,13 @@ public final class RecordingMessenger implements Messenger {
             return Objects.requireNonNull(Verb.ofCode(frame[0]));
         }
 
+        /** The payload as a request about one key. Its sender is unknown, and given as member 0. */
+        public KeyRequest keyRequest() {
+            ByteReader from = new ByteReader(payload());
+            return KeyMessages.readRequest(verb(), new NodeId(0), ReplicaMessages.readHead(from), from)
+                    .request();
+        }
+
         /** Without the frame's header. */
         public byte[] payload() {
             return Arrays.copyOfRange(frame, 1, frame.length);
@@ -61,6 +80,15 @@ public final class RecordingMessenger implements Messenger {
                 .putByte(status.code())
                 .putBytes(rest)
                 .toBytes());
+    }
+
+    /** The payload of a reply about one key, in the form of protocol version 6. The turn of the key is free. */
+    public static ByteReader reply(Reply reply) {
+        KeyOfMap key = new KeyOfMap(new MapId(0), Key.of(0, new byte[0]));
+        KeyRequest request = new KeyRequest(new NodeId(0), RingEpoch.NONE, key, Request.READ_CELL, false, false, null);
+        ByteWriter bytes = new ByteWriter(KeyMessages.replyBytes(reply));
+        KeyMessages.putReply(bytes, new KeyMessages.Received(request, Form.VERSION_6), KeyReply.of(reply, Claim.NONE));
+        return new ByteReader(bytes.toBytes());
     }
 
     public static ByteReader refusal(Refusal refusal, String text) {
@@ -76,10 +104,24 @@ public final class RecordingMessenger implements Messenger {
         return new ByteReader(reply.toBytes());
     }
 
+    /** Lets a replica that has no {@link ReplicaService} send and receive messages about turns. */
+    public void serveTurnsOf(Replica replica) {
+        replica.turns().register(this);
+    }
+
     /** What was sent since the last call. */
     public List<Sent> takeSent() {
+        return drain(sent);
+    }
+
+    /** The one-way messages since the last call. */
+    public List<Sent> takeSentOneWay() {
+        return drain(sentOneWay);
+    }
+
+    private static List<Sent> drain(ConcurrentLinkedQueue<Sent> queue) {
         List<Sent> taken = new ArrayList<>();
-        for (Sent each = sent.poll(); each != null; each = sent.poll()) {
+        for (Sent each = queue.poll(); each != null; each = queue.poll()) {
             taken.add(each);
         }
         return taken;
@@ -142,14 +184,32 @@ public final class RecordingMessenger implements Messenger {
     }
 
     @Override
-    public void handle(Verb verb, RequestHandler handler) {}
+    public void handle(Verb verb, RequestHandler handler) {
+        handlers.put(verb, handler);
+    }
+
+    public RequestHandler handlerOf(Verb verb) {
+        return Objects.requireNonNull(handlers.get(verb));
+    }
 
     @Override
-    public void sendOneWay(NodeId to, Verb verb, byte[] payload) {}
+    public void sendOneWay(NodeId to, Verb verb, byte[] payload) {
+        sentOneWay.add(new Sent(
+                to, newRequest(verb, 0, 0, payload.length).putBytes(payload).toBytes()));
+    }
 
     /** This peer can be reached through others only from now on. */
     public void endSession(NodeId peer) {
         unmet.add(peer);
+    }
+
+    @Override
+    public int versionWith(NodeId peer) {
+        return hasSession(peer) ? versions.getOrDefault(peer, KeyMessages.TABLES_VERSION) : 0;
+    }
+
+    public void setVersion(NodeId peer, int version) {
+        versions.put(peer, version);
     }
 
     @Override

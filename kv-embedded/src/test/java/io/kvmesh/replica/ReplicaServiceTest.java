@@ -24,15 +24,12 @@ import io.kvmesh.storage.ManualScheduler;
 import io.kvmesh.storage.StorageConfig;
 import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.storage.WriteCallback;
-import io.kvmesh.transport.InboundRequest;
 import io.kvmesh.transport.Messenger;
 import io.kvmesh.transport.Messenger.ReplyHandler;
 import io.kvmesh.transport.Messenger.RequestHandler;
-import io.kvmesh.transport.PeerId;
 import io.kvmesh.transport.Verb;
 import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
@@ -90,9 +87,9 @@ class ReplicaServiceTest {
             ReplicaMessages.putHead(payload, state(state), map, KEY);
         }
         if (verb == Verb.REPLICA_WRITE) {
-            ReplicaMessages.putWrite(payload, CELL, Vote.PLAIN);
+            ReplicaMessages.putWrite(payload, CELL, WriteKind.PLAIN);
         }
-        Asked request = new Asked();
+        RecordedRequest request = new RecordedRequest();
         Objects.requireNonNull(handlers.byVerb.get(verb)).onRequest(request, new ByteReader(payload.toBytes()));
         scheduler.runOffered();
         assertThat(request.replies).hasSize(1);
@@ -121,7 +118,7 @@ class ReplicaServiceTest {
     private boolean isReadAtOnce() {
         ByteWriter payload = new ByteWriter(64);
         ReplicaMessages.putHead(payload, state(5), MAP, KEY);
-        Asked request = new Asked();
+        RecordedRequest request = new RecordedRequest();
         Objects.requireNonNull(handlers.byVerb.get(Verb.REPLICA_READ))
                 .onRequest(request, new ByteReader(payload.toBytes()));
         boolean atOnce = !request.replies.isEmpty();
@@ -181,20 +178,21 @@ class ReplicaServiceTest {
     void aStampFromTheFutureIsTakenOnlyIfAMemberHasTheVersionThatItFollows() {
         long aheadMicros = clock.wallMicros() + TimeUnit.HOURS.toMicros(1);
         Cell future = Cell.of(new byte[] {7}, new Version(aheadMicros, new NodeId(3)));
-        ByteReader refused = write(future, Vote.PLAIN);
+        ByteReader refused = write(future, WriteKind.PLAIN);
         assertThat(ReplicaMessages.readStatus(refused)).isEqualTo(ReplyStatus.REFUSED);
         assertThat(ReplicaMessages.readRefusal(refused)).isEqualTo(Refusal.CLOCK_AHEAD);
         assertThat(engine.read(MAP.id(), KEY)).isNull();
-        assertThat(ReplicaMessages.readStatus(write(future, Vote.PLAIN_ABOVE))).isEqualTo(ReplyStatus.WRITTEN);
+        assertThat(ReplicaMessages.readStatus(write(future, WriteKind.PLAIN_ABOVE)))
+                .isEqualTo(ReplyStatus.WRITTEN);
         assertThat(engine.read(MAP.id(), KEY)).isEqualTo(future);
         assertThat(stamps.next()).as("this member's own stamps").isLessThan(aheadMicros);
     }
 
-    private ByteReader write(Cell cell, Vote vote) {
+    private ByteReader write(Cell cell, WriteKind kind) {
         ByteWriter write = new ByteWriter(64);
         ReplicaMessages.putHead(write, state(4), MAP, KEY);
-        ReplicaMessages.putWrite(write, cell, vote);
-        Asked request = new Asked();
+        ReplicaMessages.putWrite(write, cell, kind);
+        RecordedRequest request = new RecordedRequest();
         Objects.requireNonNull(handlers.byVerb.get(Verb.REPLICA_WRITE))
                 .onRequest(request, new ByteReader(write.toBytes()));
         return new ByteReader(request.replies.get(0));
@@ -204,12 +202,12 @@ class ReplicaServiceTest {
     void aWriteIsPassedOnAsItCameAlsoIfItIsRefusedHere() {
         ByteWriter write = new ByteWriter(64);
         ReplicaMessages.putHead(write, state(3), MAP, KEY);
-        ReplicaMessages.putWrite(write, CELL, Vote.PLAIN);
+        ReplicaMessages.putWrite(write, CELL, WriteKind.PLAIN);
         ByteWriter carried = new ByteWriter(64);
         List<NodeId> receivers = List.of(new NodeId(3), new NodeId(5));
         ReplicaMessages.putReceivers(carried, receivers);
         carried.putBytes(write.toBytes());
-        Asked request = new Asked();
+        RecordedRequest request = new RecordedRequest();
         Objects.requireNonNull(handlers.byVerb.get(Verb.CARRIED_WRITE))
                 .onRequest(request, new ByteReader(carried.toBytes()));
         assertThat(request.passedTo).isEqualTo(receivers);
@@ -245,45 +243,6 @@ class ReplicaServiceTest {
                 .containsExactly(new PageMessages.KeyedCell(KEY, CELL));
         assertThat(ReplicaMessages.readStatus(ask(Verb.REPLICA_PAGE, UNKNOWN, 6)))
                 .isEqualTo(ReplyStatus.UNKNOWN_MAP);
-    }
-
-    private static final class Asked implements InboundRequest {
-        final List<byte[]> replies = new ArrayList<>();
-        List<NodeId> passedTo = List.of();
-        byte[] passedPayload = new byte[0];
-
-        @Override
-        public PeerId from() {
-            return new PeerId(new NodeId(8), 1);
-        }
-
-        @Override
-        public boolean isExpired() {
-            return false;
-        }
-
-        @Override
-        public ByteWriter newReply(int payloadBytes) {
-            return new ByteWriter(payloadBytes);
-        }
-
-        @Override
-        public void reply(ByteWriter reply) {
-            replies.add(reply.toBytes());
-        }
-
-        @Override
-        public void passOn(List<NodeId> to, Verb verb, ByteReader payload) {
-            assertThat(verb).isEqualTo(Verb.REPLICA_WRITE);
-            passedTo = to;
-            passedPayload =
-                    Arrays.copyOfRange(payload.array(), payload.position(), payload.position() + payload.remaining());
-        }
-
-        @Override
-        public void replyOverloaded() {
-            throw new IllegalStateException("no lane is full here");
-        }
     }
 
     /** Keeps the handlers of requests; nothing is sent. */

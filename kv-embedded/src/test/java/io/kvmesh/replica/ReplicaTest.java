@@ -1,22 +1,30 @@
 package io.kvmesh.replica;
 
+import static io.kvmesh.protocol.Reply.Voted.ACCEPTED;
+import static io.kvmesh.replica.WriteKind.COMPUTED;
+import static io.kvmesh.replica.WriteKind.DECIDED;
+import static io.kvmesh.replica.WriteKind.LATE;
+import static io.kvmesh.replica.WriteKind.PLAIN;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.kvmesh.api.Durability;
+import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.OverloadedException;
-import io.kvmesh.codec.ByteReader;
-import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
+import io.kvmesh.model.KeyOfMap;
 import io.kvmesh.model.KeySpan;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.Mutation;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
-import io.kvmesh.replica.Promise.Remembered;
+import io.kvmesh.protocol.AppliedTable;
+import io.kvmesh.protocol.Reply;
+import io.kvmesh.protocol.Reply.Vote;
+import io.kvmesh.protocol.Request;
 import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.DiskFileSystem;
 import io.kvmesh.runtime.RandomSource;
@@ -27,6 +35,8 @@ import io.kvmesh.storage.StorageConfig;
 import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.storage.WriteCallback;
 import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
@@ -70,6 +80,7 @@ class ReplicaTest {
     };
 
     private final Standing clock = new Standing();
+    private final List<Mutation> stalled = new ArrayList<>();
 
     @TempDir
     private Path directory;
@@ -96,47 +107,63 @@ class ReplicaTest {
         return new Version(micros, new NodeId(7));
     }
 
-    private Promise prepare(Version ballot) {
-        return prepare(KEY, ballot, Vote.NOTHING);
+    private Reply prepare(Version ballot) {
+        return prepare(KEY, ballot);
     }
 
-    private Promise prepare(Key key, Version ballot, Version doubted) {
-        return Objects.requireNonNull(replica.promise(MAP.id(), key, ballot, doubted, true));
+    private Reply prepare(Key key, Version ballot) {
+        boolean isFarAhead = ballot.timestampMicros() > clock.micros + SECOND;
+        return Objects.requireNonNull(replica.prepare(new KeyOfMap(MAP.id(), key), ballot, isFarAhead, true));
     }
 
-    /** What the replica says to a cell with this version. */
-    private String vote(Version version, Vote vote) {
-        return vote(KEY, version, vote);
+    private Reply.Promise promise(Version ballot) {
+        Reply reply = prepare(ballot);
+        assertThat(reply).isInstanceOf(Reply.Promise.class);
+        return (Reply.Promise) reply;
     }
 
-    private String vote(Key key, Version version, Vote vote) {
-        return vote(new Mutation(MAP.id(), key, Cell.of(new byte[] {1}, version)), vote);
+    private Reply.Voted vote(Version version, WriteKind kind) {
+        return vote(new Mutation(MAP.id(), KEY, Cell.of(new byte[] {1}, version)), kind);
     }
 
-    private String vote(Mutation mutation, Vote vote) {
-        StringBuilder answer = new StringBuilder();
-        replica.vote(RingEpoch.NONE, mutation, vote, new Replica.VoteCallback() {
+    private Reply.Voted vote(Mutation mutation, WriteKind kind) {
+        return vote(new KeyOfMap(mutation.map(), mutation.key()), kind.accept(mutation.cell()));
+    }
+
+    private Reply.Voted vote(KeyOfMap key, Request.Accept accept) {
+        List<Reply> replies = send(key, accept);
+        assertThat(replies).hasSize(1);
+        return (Reply.Voted) replies.get(0);
+    }
+
+    /** Returns the list to which the reply is added. */
+    private List<Reply> send(KeyOfMap key, Request.Accept accept) {
+        List<Reply> replies = new ArrayList<>();
+        replica.accept(KeyRequest.bringing(new NodeId(7), RingEpoch.NONE, key, accept), new Responder() {
             @Override
-            public void onWritten(@Nullable Version newer) {
-                answer.append(newer == null ? "yes" : "has " + newer);
-            }
-
-            @Override
-            public void onForbidden(Version greatest) {
-                answer.append("no, for ").append(greatest);
+            public void onReply(KeyReply reply) {
+                replies.add(reply.reply());
             }
 
             @Override
             public void onNotAdmitted(RingFence.Verdict verdict) {
-                answer.append(verdict);
+                throw new AssertionError(verdict);
             }
 
             @Override
             public void onFailed(KvException reason) {
-                answer.append(reason);
+                throw reason;
             }
         });
-        return answer.toString();
+        return replies;
+    }
+
+    private static Reply.Voted preemptedBy(Version promise) {
+        return new Reply.Voted(Vote.PREEMPTED, promise);
+    }
+
+    private void copy(List<Mutation> cells) {
+        replica.copyAll(cells, stalled::add, IGNORED);
     }
 
     private static Mutation clearing(Version until) {
@@ -144,75 +171,105 @@ class ReplicaTest {
         return new Mutation(Clearings.MAP.id(), key, Cell.of(Clearings.value(until), until));
     }
 
+    /** A transport thread may be the one that writes, and must never wait for a sync. */
+    @Test
+    void anAcceptLeavesItsSyncToTheLogLane() {
+        engine.close();
+        ManualScheduler scheduler = new ManualScheduler();
+        StorageConfig config =
+                new StorageConfig(directory, 16, Durability.SYNC, 1_000_000, 1 << 20, 1 << 20, 512, 1 << 20);
+        engine = StorageEngine.open(config, new DiskFileSystem(), new SystemClock(), scheduler, RandomSource.seeded(1));
+        replica = new Replica(engine, new RingFence(), clock);
+
+        List<Reply> replies = send(new KeyOfMap(MAP.id(), KEY), PLAIN.accept(Cell.tombstone(at(BEGIN))));
+        assertThat(replies).isEmpty();
+        scheduler.runOffered();
+        assertThat(replies).containsExactly(ACCEPTED);
+    }
+
+    @Test
+    void anAcceptWaitsUntilTheLeaseOfItsKeyIsOver() {
+        KvConfig config = KvConfig.builder()
+                .directory(directory)
+                .readLease(Duration.ofMillis(100))
+                .build();
+        ManualScheduler scheduler = new ManualScheduler();
+        replica.useLeases(new ReadLeases(config, engine, replica, new RecordingMessenger(), clock, scheduler));
+        clock.nanos += config.readLease().toNanos();
+        long termNanos = replica.grantLease(MAP.id(), KEY, new NodeId(8)).termNanos();
+        assertThat(termNanos).isPositive();
+
+        List<Reply> replies = send(new KeyOfMap(MAP.id(), KEY), PLAIN.accept(Cell.tombstone(at(BEGIN))));
+        assertThat(replies).isEmpty();
+        assertThat(engine.read(MAP.id(), KEY)).isNull();
+        clock.nanos += termNanos;
+        scheduler.runNext();
+        assertThat(replies).containsExactly(ACCEPTED);
+    }
+
     @Test
     void nothingIsStoredBelowAPromise() {
-        assertThat(prepare(at(BEGIN + 5)).given()).isTrue();
-        assertThat(vote(at(BEGIN + 4), Vote.PLAIN)).isEqualTo("no, for " + at(BEGIN + 5));
-        assertThat(vote(at(BEGIN + 3), Vote.LATE)).isEqualTo("no, for " + at(BEGIN + 5));
+        assertThat(prepare(at(BEGIN + 5))).isInstanceOf(Reply.Promise.class);
+        assertThat(vote(at(BEGIN + 4), PLAIN)).isEqualTo(preemptedBy(at(BEGIN + 5)));
+        assertThat(vote(at(BEGIN + 3), LATE)).isEqualTo(preemptedBy(at(BEGIN + 5)));
         assertThat(engine.read(MAP.id(), KEY)).isNull();
-        assertThat(vote(at(BEGIN + 5), Vote.computedFrom(null, List.of()))).isEqualTo("yes");
-        assertThat(vote(at(BEGIN + 5), Vote.computedFrom(null, List.of())))
-                .as("once more")
-                .isEqualTo("yes");
-        assertThat(vote(at(BEGIN + 6), Vote.PLAIN)).isEqualTo("yes");
-        assertThat(vote(at(BEGIN + 5), Vote.computedFrom(null, List.of())))
+        assertThat(vote(at(BEGIN + 5), COMPUTED)).isEqualTo(ACCEPTED);
+        assertThat(vote(at(BEGIN + 5), COMPUTED)).as("once more").isEqualTo(ACCEPTED);
+        assertThat(vote(at(BEGIN + 6), PLAIN)).isEqualTo(ACCEPTED);
+        assertThat(vote(at(BEGIN + 5), COMPUTED))
                 .as("it was replaced")
-                .isEqualTo("no, for " + at(BEGIN + 6));
+                .isEqualTo(new Reply.Voted(Vote.SUPERSEDED, at(BEGIN + 6)));
     }
 
     @Test
     void noLowerBallotIsPromisedThanTheOneBeforeOrTheCell() {
-        vote(at(BEGIN), Vote.PLAIN);
-        assertThat(prepare(at(BEGIN - 1)).given()).isFalse();
-        Promise first = prepare(at(BEGIN + 9));
-        assertThat(first.given()).isTrue();
-        assertThat(first.version()).isEqualTo(at(BEGIN));
-        Promise lower = prepare(at(BEGIN + 7));
-        assertThat(lower.given()).isFalse();
-        assertThat(lower.greatest()).isEqualTo(at(BEGIN + 9));
-        assertThat(prepare(at(BEGIN + 9)).given()).as("the same once more").isTrue();
+        vote(at(BEGIN), PLAIN);
+        assertThat(prepare(at(BEGIN - 1))).isInstanceOf(Reply.Rejected.class);
+        assertThat(Version.of(promise(at(BEGIN + 9)).cell())).isEqualTo(at(BEGIN));
+        assertThat(prepare(at(BEGIN + 7))).isEqualTo(new Reply.Rejected(at(BEGIN + 9)));
+        assertThat(prepare(at(BEGIN + 9))).as("the same once more").isEqualTo(new Reply.Rejected(at(BEGIN + 9)));
     }
 
     /** A majority has it: whoever promised something higher must know it, too. */
     @Test
     void whatIsDecidedIsTakenWhateverWasPromised() {
         prepare(at(BEGIN + 5));
-        assertThat(vote(at(BEGIN + 4), Vote.DECIDED)).isEqualTo("yes");
-        assertThat(prepare(at(BEGIN + 7)).version()).isEqualTo(at(BEGIN + 4));
+        assertThat(vote(at(BEGIN + 4), DECIDED)).isEqualTo(ACCEPTED);
+        assertThat(Version.of(promise(at(BEGIN + 7)).cell())).isEqualTo(at(BEGIN + 4));
     }
 
     @Test
-    void theAnswerTellsFromWhatVersionsWereComputed() {
-        prepare(at(BEGIN + 1));
-        vote(at(BEGIN + 1), Vote.computedFrom(null, List.of()));
-        vote(at(BEGIN + 3), Vote.computedFrom(at(BEGIN + 1), List.of()));
-        vote(at(BEGIN + 4), Vote.PLAIN);
-        assertThat(prepare(KEY, at(BEGIN + 5), at(BEGIN + 3)).votes())
-                .containsExactly(
-                        new Remembered(at(BEGIN + 3), at(BEGIN + 1)),
-                        new Remembered(at(BEGIN + 4), Remembered.FORGOTTEN));
-        assertThat(prepare(at(BEGIN + 7)).votes()).as("nobody asks").isEmpty();
+    void aPromiseCarriesTheTableOfAProposalThatABlindWriteHasReplaced() {
+        Version ballot = at(BEGIN + 3);
+        AppliedTable table = new AppliedTable(ballot, Version.NONE, List.of(ballot));
+        prepare(ballot);
+        Request.Accept proposal = new Request.Accept(Request.Kind.PROPOSAL, Cell.tombstone(ballot), table);
+        assertThat(vote(new KeyOfMap(MAP.id(), KEY), proposal)).isEqualTo(ACCEPTED);
+        vote(at(BEGIN + 4), PLAIN);
+        assertThat(promise(at(BEGIN + 5))).isEqualTo(new Reply.Promise(Cell.of(new byte[] {1}, at(BEGIN + 4)), table));
     }
 
     @Test
-    void whoForgetsAPromiseForbidsAllThatItForbade() {
+    void anEvictedPromiseStillRejectsWhatItRejected() {
         prepare(at(BEGIN + 5));
-        Key other = Key.of(3, new byte[] {2});
-        long later = BEGIN + Ballots.KEPT_MICROS + SECOND;
-        prepare(other, at(later), Vote.NOTHING);
-        assertThat(vote(at(BEGIN + 4), Vote.LATE)).startsWith("no, for ");
-        Promise answer = prepare(KEY, at(later + 1), at(BEGIN + 4));
-        assertThat(answer.covers(at(BEGIN + 4))).as("whether it voted for that").isTrue();
-        assertThat(answer.version()).isEqualTo(Vote.NOTHING);
+        // More keys than the acceptor keeps beyond their time.
+        for (int i = 0; i < 5_000; i++) {
+            clock.nanos += TimeUnit.SECONDS.toNanos(1);
+            prepare(Key.of(4, new byte[] {(byte) (i >> 8), (byte) i}), at(BEGIN + 7));
+        }
+        assertThat(vote(at(BEGIN + 4), LATE).vote()).isEqualTo(Vote.UNSURE);
+        assertThat(promise(at(BEGIN + 9)).cell()).isNull();
     }
 
     @Test
     void afterARestartOnlyWhatIsNewerThanTheLastLifeIsPromisedOrTaken() {
         replica.forgetUntil(BEGIN);
-        assertThat(vote(at(BEGIN + SECOND), Vote.PLAIN)).startsWith("no, for " + (BEGIN + SECOND));
-        assertThat(prepare(at(BEGIN + SECOND)).given()).isFalse();
-        assertThat(vote(at(BEGIN + 1), Vote.DECIDED)).isEqualTo("yes");
-        assertThat(prepare(at(BEGIN + SECOND + 1)).given()).isTrue();
+        Reply.Voted rejected = vote(at(BEGIN + SECOND), PLAIN);
+        assertThat(rejected.vote()).isEqualTo(Vote.UNSURE);
+        assertThat(rejected.greatest().timestampMicros()).isEqualTo(BEGIN + SECOND);
+        assertThat(prepare(at(BEGIN + SECOND))).isInstanceOf(Reply.Rejected.class);
+        assertThat(vote(at(BEGIN + 1), DECIDED)).isEqualTo(ACCEPTED);
+        assertThat(prepare(at(BEGIN + SECOND + 1))).isInstanceOf(Reply.Promise.class);
     }
 
     @Test
@@ -223,19 +280,8 @@ class ReplicaTest {
         assertThat(replica.horizonMicros(KeySpan.ofPartitions(4, 9))).isLessThan(BEGIN);
         Replica next = new Replica(engine, new RingFence(), clock);
         next.inherit(KeySpan.ofPartitions(3, 3), horizonMicros);
-        assertThat(Objects.requireNonNull(next.promise(MAP.id(), KEY, at(BEGIN + 5), Vote.NOTHING, true))
-                        .given())
-                .isFalse();
-    }
-
-    /** The only replica that had a version may die after somebody has built on it. */
-    @Test
-    void whoVotesRemembersFromWhatAllBeforeWasComputed() {
-        prepare(at(BEGIN + 1));
-        Remembered before = new Remembered(at(BEGIN + 3), at(BEGIN + 2));
-        vote(at(BEGIN + 4), Vote.computedFrom(at(BEGIN + 3), List.of(before)));
-        assertThat(prepare(at(BEGIN + 5)).lineage())
-                .containsExactly(new Remembered(at(BEGIN + 4), at(BEGIN + 3)), before);
+        assertThat(next.prepare(new KeyOfMap(MAP.id(), KEY), at(BEGIN + 5), false, true))
+                .isInstanceOf(Reply.Rejected.class);
     }
 
     /** A comparison of replicas brings what one of them has, between the answers to a ballot and the votes for it. */
@@ -245,14 +291,18 @@ class ReplicaTest {
         Key other = Key.of(3, new byte[] {2});
         Cell cell = Cell.of(new byte[] {1}, at(BEGIN + 4));
         List<Mutation> cells = List.of(new Mutation(MAP.id(), KEY, cell), new Mutation(MAP.id(), other, cell));
-        assertThatThrownBy(() -> replica.copyAll(cells, IGNORED)).isInstanceOf(OverloadedException.class);
+        assertThatThrownBy(() -> copy(cells)).isInstanceOf(OverloadedException.class);
         assertThat(engine.read(MAP.id(), KEY)).isNull();
-        // Whoever got that promise has given up by now.
-        clock.micros = BEGIN + 30 * SECOND;
-        replica.copyAll(cells, IGNORED);
+        assertThat(stalled).isEmpty();
+        assertThatThrownBy(() -> copy(cells)).isInstanceOf(OverloadedException.class);
+        assertThat(stalled).as("the key needs a Paxos repair").containsExactly(cells.get(0));
+        assertThat(engine.read(MAP.id(), other)).isNull();
+        // The proposer has given up by now.
+        clock.nanos = TimeUnit.SECONDS.toNanos(30);
+        copy(cells);
         assertThat(engine.read(MAP.id(), KEY)).isEqualTo(cell);
         assertThat(engine.read(MAP.id(), other)).isEqualTo(cell);
-        assertThat(vote(at(BEGIN + 5), Vote.computedFrom(null, List.of()))).startsWith("no");
+        assertThat(vote(at(BEGIN + 5), COMPUTED).vote()).isEqualTo(Vote.UNSURE);
     }
 
     /** Else a join would wait until this member's clock has reached the stamp. */
@@ -264,63 +314,53 @@ class ReplicaTest {
         Cell cell = Cell.of(new byte[] {1}, at(BEGIN + 4));
         List<Mutation> cells = List.of(new Mutation(MAP.id(), KEY, cell));
         clock.nanos = 19_000 * SECOND;
-        assertThatThrownBy(() -> replica.copyAll(cells, IGNORED)).isInstanceOf(OverloadedException.class);
+        assertThatThrownBy(() -> copy(cells)).isInstanceOf(OverloadedException.class);
         clock.nanos = 21_000 * SECOND;
-        replica.copyAll(List.of(clearing(at(BEGIN + 2))), IGNORED);
-        replica.copyAll(cells, IGNORED);
+        copy(List.of(clearing(at(BEGIN + 2))));
+        copy(cells);
         assertThat(engine.read(MAP.id(), KEY)).isEqualTo(cell);
-        assertThat(vote(ballot, Vote.computedFrom(null, List.of()))).startsWith("no");
+        assertThat(vote(ballot, COMPUTED).vote()).isEqualTo(Vote.UNSURE);
     }
 
     /** Else an increment would begin with what was deleted before it took effect. */
     @Test
     void aPartitionIsNotClearedBelowAPromiseForAKeyThatThisWouldDelete() {
         engine.createMap(Clearings.MAP);
-        vote(at(BEGIN), Vote.PLAIN);
+        vote(at(BEGIN), PLAIN);
         prepare(at(BEGIN + 5));
-        assertThat(vote(clearing(at(BEGIN + 4)), Vote.PLAIN)).startsWith("no");
-        assertThat(vote(clearing(at(BEGIN + 4)), Vote.LATE)).startsWith("no");
-        assertThatThrownBy(() -> replica.copyAll(List.of(clearing(at(BEGIN + 4))), IGNORED))
-                .isInstanceOf(OverloadedException.class);
+        assertThat(vote(clearing(at(BEGIN + 4)), PLAIN).vote()).isEqualTo(Vote.UNSURE);
+        assertThat(vote(clearing(at(BEGIN + 4)), LATE).vote()).isEqualTo(Vote.UNSURE);
+        assertThatThrownBy(() -> copy(List.of(clearing(at(BEGIN + 4))))).isInstanceOf(OverloadedException.class);
         assertThat(engine.read(MAP.id(), KEY)).isNotNull();
-        assertThat(vote(clearing(at(BEGIN - 1)), Vote.LATE))
-                .as("the key is newer")
-                .isEqualTo("yes");
-        assertThat(vote(at(BEGIN + 5), Vote.computedFrom(at(BEGIN), List.of()))).isEqualTo("yes");
-        assertThat(vote(clearing(at(BEGIN + 4)), Vote.DECIDED)).isEqualTo("yes");
+        assertThat(vote(clearing(at(BEGIN - 1)), LATE)).as("the key is newer").isEqualTo(ACCEPTED);
+        assertThat(vote(at(BEGIN + 5), COMPUTED)).isEqualTo(ACCEPTED);
+        assertThat(vote(clearing(at(BEGIN + 4)), DECIDED)).isEqualTo(ACCEPTED);
     }
 
     @Test
     void whatIsComputedFromAKeyBeforeItsPartitionIsClearedCountsNoMore() {
         engine.createMap(Clearings.MAP);
-        vote(at(BEGIN), Vote.PLAIN);
+        vote(at(BEGIN), PLAIN);
         prepare(at(BEGIN + 5));
-        assertThat(vote(clearing(at(BEGIN + 6)), Vote.PLAIN)).isEqualTo("yes");
-        assertThat(vote(at(BEGIN + 5), Vote.computedFrom(at(BEGIN), List.of()))).isEqualTo("no, for " + at(BEGIN + 6));
-        Promise next = prepare(at(BEGIN + 7));
-        assertThat(next.given()).isTrue();
-        assertThat(next.cell()).isEqualTo(Cell.tombstone(at(BEGIN + 6)));
+        assertThat(vote(clearing(at(BEGIN + 6)), PLAIN)).isEqualTo(ACCEPTED);
+        assertThat(vote(at(BEGIN + 5), COMPUTED)).isEqualTo(new Reply.Voted(Vote.SUPERSEDED, at(BEGIN + 6)));
+        assertThat(promise(at(BEGIN + 7)).cell()).isEqualTo(Cell.tombstone(at(BEGIN + 6)));
     }
 
+    /** A rejected clearing that the replica already has could never be chosen. */
     @Test
-    void answersSurviveTheWire() {
-        Cell cell = Cell.of(new byte[] {9}, at(5));
-        List<Remembered> votes = List.of(new Remembered(at(3), at(1)));
-        for (Promise promise : List.of(
-                new Promise(true, cell, Vote.NOTHING, votes, List.of(), 2),
-                new Promise(true, null, Vote.NOTHING, List.of(), votes, 2),
-                new Promise(false, null, at(8), votes, List.of(), 2))) {
-            ByteWriter writer = new ByteWriter(promise.bytes());
-            promise.putTo(writer);
-            assertThat(writer.length()).isLessThanOrEqualTo(promise.bytes());
-            assertThat(Promise.readFrom(new ByteReader(writer.toBytes()), promise.given()))
-                    .isEqualTo(promise);
-        }
-        for (Vote vote :
-                List.of(Vote.PLAIN, Vote.PLAIN_ABOVE, Vote.computedFrom(at(4), votes), Vote.LATE, Vote.DECIDED)) {
-            ByteWriter writer = new ByteWriter(Vote.BYTES_MAX);
-            vote.putTo(writer);
-            assertThat(Vote.readFrom(new ByteReader(writer.toBytes()))).isEqualTo(vote);
-        }
+    void belowTheFloorOnlyAClearingThatDeletesNothingNewIsAccepted() {
+        engine.createMap(Clearings.MAP);
+        Mutation known = clearing(at(BEGIN));
+        assertThat(vote(known, PLAIN)).isEqualTo(ACCEPTED);
+        replica.forgetUntil(BEGIN);
+
+        Cell again = known.cell().withVersion(at(BEGIN + 2 * SECOND + 1));
+        assertThat(vote(new Mutation(known.map(), known.key(), again), COMPUTED))
+                .isEqualTo(ACCEPTED);
+        Cell more = clearing(at(BEGIN + 2)).cell().withVersion(at(BEGIN + 2 * SECOND + 3));
+        assertThat(vote(new Mutation(known.map(), known.key(), more), COMPUTED).vote())
+                .isEqualTo(Vote.UNSURE);
+        assertThat(engine.clearedUntil(MAP.id(), KEY.partition())).isEqualTo(at(BEGIN));
     }
 }

@@ -214,7 +214,7 @@ final class HandshakeTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"4, 4, false", "5, 5, true", "6, 5, true"})
+    @CsvSource({"4, 4, false", "5, 5, true", "6, 6, true", "7, 6, true"})
     void membersOfNeighbouringVersionsSpeakTheLowerOne(int newest, int agreed, boolean knowsFigures) {
         Member one = mesh.member(1);
         Member two = mesh.member(new Hello("test", 64, peer(2), 1, newest), 7002);

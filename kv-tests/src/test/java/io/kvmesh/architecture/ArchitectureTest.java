@@ -71,6 +71,7 @@ class ArchitectureTest {
                             "api"),
                     row(
                             "hint",
+                            "protocol",
                             "replica",
                             "storage",
                             "membership",
@@ -83,6 +84,7 @@ class ArchitectureTest {
                             "api"),
                     row(
                             "coordinator",
+                            "protocol",
                             "hint",
                             "metrics",
                             "cache",

@@ -90,7 +90,7 @@ class AtomicChangesTest {
                         "slow",
                         () -> visits(cluster.member(0)).compute("home", (key, old) -> {
                             SimThread.sleep(Duration.ofMillis(200));
-                            return null;
+                            return old;
                         }));
         List<Long> seen = new ArrayList<>();
         cluster.run("behind", () -> {

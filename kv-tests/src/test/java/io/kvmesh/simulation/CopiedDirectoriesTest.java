@@ -289,6 +289,8 @@ class CopiedDirectoriesTest {
         cluster.member(0).stop();
         cluster.member(1).start();
         requireAll(1, "value");
+        // The transport cannot tell two processes apart that have one identity and one generation.
+        cluster.runFor(Duration.ofSeconds(5));
         assertThatThrownBy(() -> cluster.member(0).start()).isInstanceOf(JoinRejectedException.class);
         cluster.member(1).stop();
         cluster.member(0).start();

@@ -258,7 +258,7 @@ class SloppyQuorumTest {
                         .with(ConsistencyLevel.ONE, ConsistencyLevel.ANY)
                         .set("k", "v"))
                 .isInstanceOf(UnavailableException.class)
-                .hasMessageContaining("nobody stands in for it: this member (")
+                .hasMessageContaining("no member keeps the write for it: this member (")
                 .hasMessageContaining(IoFaults.DISK_BROKEN);
         cluster.member(last).disk().faults().clear();
     }

@@ -8,7 +8,7 @@ import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.replica.ReplicaMessages;
-import io.kvmesh.replica.Vote;
+import io.kvmesh.replica.WriteKind;
 import org.openjdk.jmh.annotations.Benchmark;
 
 /** The frame of a write, and the frame of the answer to a read. */
@@ -25,7 +25,7 @@ public class FrameRoutines extends Routines {
         Key key = keys[next()];
         int bytes = ReplicaMessages.headBytes(key) + ReplicaMessages.writeBytes(cell);
         ByteWriter frame = FrameHeader.start(Verb.REPLICA_WRITE, FrameHeader.KIND_REQUEST, 1, 1, bytes);
-        ReplicaMessages.putWrite(frame, RingEpoch.NONE, map, key, cell, Vote.PLAIN);
+        ReplicaMessages.putWrite(frame, RingEpoch.NONE, map, key, cell, WriteKind.PLAIN);
         return frame;
     }
 

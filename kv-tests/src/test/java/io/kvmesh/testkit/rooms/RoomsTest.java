@@ -55,8 +55,7 @@ class RoomsTest {
 
         assertThat(calls).containsOnlyKeys("set", "get");
         assertThat(calls.get("set"))
-                .containsKeys(
-                        "coordinator/WriteOperation.java", "replica/ReplicaService.java", "storage/log/CommitLog.java")
+                .containsKeys("protocol/WriteMachine.java", "replica/ReplicaService.java", "storage/log/CommitLog.java")
                 .doesNotContainKeys("coordinator/ReadOperation.java", "storage/Flusher.java");
         assertThat(calls.get("get"))
                 .containsKey("coordinator/ReadOperation.java")

@@ -1,0 +1,428 @@
+package io.kvmesh.coordinator;
+
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.Version;
+import io.kvmesh.protocol.Arbiter.Claim;
+import io.kvmesh.protocol.CasMachine;
+import io.kvmesh.protocol.Reply;
+import io.kvmesh.protocol.Request;
+import io.kvmesh.protocol.WriteEffects;
+import io.kvmesh.replica.KeyRequest;
+import io.kvmesh.replica.KeyService;
+import io.kvmesh.runtime.Invariants;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Calls of one member on one key that share their rounds. Guarded by the lock of its {@link KeyQueue}.
+ *
+ * <p>The batch is closed before its first request (I4). When its machine has a base, each call runs on what the one
+ * before has left. The evaluation stops early if a function is slow or this member lacks the turn. Then the calls up to
+ * there are proposed, and the others go into a later batch. So no accept comes long after its prepare, and no call
+ * waits for a slow function behind it.
+ */
+final class Batch implements WriteDriver.Client {
+    static final int CALLS_MAX = 256;
+
+    /** A function is slow after this time, and a batch begins no further function. */
+    static final long SLOW_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
+
+    /** A function that has no thread yet counts as slow after this time, which is within the lease of the turn. */
+    private static final long UNSTARTED_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
+
+    /** A batch counts as stalled after one of so many parts of the operation timeout. */
+    private static final int STALLED_PARTS = 4;
+
+    final List<QueuedCall<?>> calls;
+
+    /** Whether the calls go ahead of a slow function, without the turn. */
+    final boolean bypasses;
+
+    final long deadlineNanos;
+
+    private final KeyQueue queue;
+    private final CoordinatorContext context;
+    private final boolean isBlind;
+    private final WriteDriver driver;
+    private final List<Evaluation> evaluations = new ArrayList<>(0);
+
+    private long observedNanos;
+    private long stalledAfterNanos;
+
+    /** Null unless an evaluation is under way. */
+    private volatile @Nullable Evaluation present;
+
+    /** Null if the batch runs without a turn. */
+    private volatile @Nullable Turn turn;
+
+    /** Whether the member keeps its ticket after this batch. */
+    private volatile boolean keepsTurn;
+
+    /** Whether one rejection fails an accept. The turn is then released after the accept, and not with it. */
+    private volatile boolean needsEveryReplica;
+
+    /** Whether the latest request has released the turn. */
+    private volatile boolean releasedTurn;
+
+    /** Whether {@link #start} has returned. */
+    private volatile boolean started;
+
+    /** How a batch ends. */
+    enum Ending {
+        APPLIED,
+        FAILED,
+        /** It has proposed nothing, since its first call must wait for the turn or for its function. */
+        DEFERRED
+    }
+
+    /** The calls of the batch, run on one base. */
+    private static final class Evaluation {
+        final Version ballot;
+        final boolean inDoubt;
+        final long beganNanos;
+
+        /** For each call that was reached, what ends it if this evaluation takes effect; null if it was left out. */
+        final List<@Nullable Result<?>> results = new ArrayList<>();
+
+        @Nullable
+        Cell current;
+
+        @Nullable
+        QueuedCall<?> lastWriter;
+
+        /** The call whose update is with its thread. */
+        @Nullable
+        QueuedCall<?> awaited;
+
+        long dispatchedNanos;
+
+        Evaluation(@Nullable Cell base, Version ballot, boolean inDoubt, long beganNanos) {
+            this.current = base;
+            this.ballot = ballot;
+            this.inDoubt = inDoubt;
+            this.beganNanos = beganNanos;
+        }
+    }
+
+    private record Result<R>(QueuedCall<R> call, Step<R> step) {
+        void deliver(@Nullable Version written) {
+            call.finish(step, written);
+        }
+    }
+
+    /** @param turn the ticket that the member has for the key, if any */
+    Batch(KeyQueue queue, List<QueuedCall<?>> calls, boolean bypasses, @Nullable Turn turn) {
+        this.queue = queue;
+        this.calls = calls;
+        this.bypasses = bypasses;
+        this.turn = bypasses ? null : turn;
+        QueuedCall<?> last = calls.get(calls.size() - 1);
+        this.context = last.context;
+        long latestNanos = last.deadlineNanos;
+        boolean allBlind = true;
+        for (int i = 0; i < calls.size(); i++) {
+            allBlind &= calls.get(i).isBlind();
+            latestNanos = calls.get(i).deadlineNanos - latestNanos > 0 ? calls.get(i).deadlineNanos : latestNanos;
+        }
+        this.deadlineNanos = latestNanos;
+        this.isBlind = allBlind;
+        if (isBlind) {
+            // Only the last value is sent. The others take effect just before it.
+            calls.forEach(call -> call.wrote = true);
+            this.driver = WriteDriver.ofBlindWrite(last, last.compute(null), false, deadlineNanos, this);
+        } else {
+            Version known = turn == null ? Version.NONE : turn.stored;
+            this.driver = WriteDriver.ofCas(last, effects -> newCas(last, known, effects), deadlineNanos, this);
+        }
+    }
+
+    private static CasMachine newCas(QueuedCall<?> call, Version known, WriteEffects effects) {
+        CasMachine machine = new CasMachine(
+                call.mode == CasMachine.Mode.REPAIR ? CasMachine.Mode.REPAIR : CasMachine.Mode.CONDITIONAL, effects);
+        machine.knowOf(known);
+        if (call.candidate != null) {
+            machine.offer(call.candidate);
+        }
+        return machine;
+    }
+
+    /** Called outside the lock. */
+    void start(KeyService.DiskAccess disk) {
+        driver.start(disk);
+        started = true;
+    }
+
+    /** Whether the batch has ended, if at all, in another thread or call than the one that started it. */
+    boolean isStarted() {
+        return started;
+    }
+
+    boolean hasReleasedTurn() {
+        return releasedTurn;
+    }
+
+    /** Other calls wait behind this batch. It starts over if it takes long, and waits twice as long the next time. */
+    void onOthersWaiting(long nowNanos) {
+        if (stalledAfterNanos == 0) {
+            stalledAfterNanos = context.operationTimeoutNanos() / STALLED_PARTS;
+            observedNanos = nowNanos;
+        } else if (nowNanos - observedNanos >= stalledAfterNanos) {
+            stalledAfterNanos *= 2;
+            observedNanos = nowNanos;
+            queue.later(driver::onStalled);
+        }
+    }
+
+    /** Stops the machine because the time is over. Called outside the lock. */
+    void expire() {
+        driver.expire();
+    }
+
+    /** Stops the machine, whose callers are all gone: a retry could hide what they write next. Outside the lock. */
+    void abandon() {
+        driver.abandon();
+    }
+
+    @Override
+    public @Nullable NodeId arbiter(ReplicaPlan plan) {
+        needsEveryReplica = !plan.hasMoreThanRequired();
+        if (turn == null && !bypasses) {
+            queue.feed(() -> turn = queue.turnOnPrepare(this, plan));
+        }
+        Turn ticket = turn;
+        return ticket == null ? null : ticket.arbiter;
+    }
+
+    @Override
+    public KeyRequest.@Nullable TurnTag turnFor(Request request) {
+        Turn ticket = turn;
+        if (ticket == null) {
+            return null;
+        }
+        if (request instanceof Request.Prepare) {
+            releasedTurn = false;
+            return ticket.tag(isBlind || calls.size() == 1 ? calls.get(0).claim() : Claim.CONDITIONAL);
+        }
+        boolean releases = !keepsTurn && !needsEveryReplica;
+        // A chosen cell goes only to the replicas that lack it, among which the arbiter need not be.
+        if (request instanceof Request.Accept accept && accept.kind() != Request.Kind.CHOSEN) {
+            releasedTurn = releases;
+        }
+        return releases ? ticket.tag(Claim.NONE) : null;
+    }
+
+    @Override
+    public void onTurn(NodeId from, Reply reply, Claim ahead) {
+        Turn ticket = turn;
+        if (reply instanceof Reply.Voted) {
+            queue.noteClaim(ahead);
+        } else if (ticket != null) {
+            queue.onStatus(from, ticket.number, ahead, Version.NONE);
+        }
+    }
+
+    @Override
+    public void evaluate(@Nullable Cell base, Version ballot, boolean inDoubt) {
+        long nowNanos = context.clock().monotonicNanos();
+        queue.feed(() -> {
+            if (queue.isRunning(this)) {
+                Evaluation evaluation = new Evaluation(base, ballot, inDoubt, nowNanos);
+                present = evaluation;
+                proceed(evaluation, nowNanos);
+            }
+        });
+    }
+
+    private void proceed(Evaluation evaluation, long nowNanos) {
+        while (evaluation.results.size() < calls.size()) {
+            QueuedCall<?> call = calls.get(evaluation.results.size());
+            if (call.isGone()) {
+                evaluation.results.add(null);
+            } else if (!apply(evaluation, call, nowNanos)) {
+                break;
+            }
+        }
+        if (evaluation.awaited == null) {
+            seal(evaluation);
+        }
+    }
+
+    /** Returns whether the call has its result at once. Otherwise it is awaited, or the evaluation stops before it. */
+    private <R> boolean apply(Evaluation evaluation, QueuedCall<R> call, long nowNanos) {
+        Turn ticket = turn;
+        boolean hasTurn = ticket == null || ticket.isGranted();
+        keepsTurn |= !hasTurn && !evaluation.inDoubt;
+        if (call.isRunning || (!hasTurn && !evaluation.inDoubt)) {
+            return false;
+        }
+        Cell cell = evaluation.current;
+        Step<R> step = call.where == UpdateOperation.Where.INLINE ? call.compute(cell) : call.computedFor(cell);
+        if (step != null) {
+            take(evaluation, call, step);
+            return true;
+        }
+        keepsTurn |= !hasTurn;
+        if (hasTurn && queue.mayRunFunctions(this) && nowNanos - evaluation.beganNanos < SLOW_NANOS) {
+            evaluation.awaited = call;
+            evaluation.dispatchedNanos = nowNanos;
+            call.isRunning = true;
+            call.runningSinceNanos = 0;
+            call.runs++;
+            queue.later(() -> call.dispatch(() -> run(call, cell)));
+        }
+        return false;
+    }
+
+    /** Called outside the lock, in the thread of the update. */
+    private <R> void run(QueuedCall<R> call, @Nullable Cell cell) {
+        if (call.isDone()) {
+            return;
+        }
+        call.runningSinceNanos = context.clock().monotonicNanos() | 1;
+        Step<R> step = call.compute(cell);
+        long nowNanos = context.clock().monotonicNanos();
+        queue.feed(() -> {
+            call.isRunning = false;
+            Evaluation evaluation = present;
+            if (evaluation != null && call.equals(evaluation.awaited)) {
+                evaluation.awaited = null;
+                if (!call.isGone()) {
+                    take(evaluation, call, step);
+                }
+                proceed(evaluation, nowNanos);
+            } else {
+                queue.onSlowFunctionReturned(call, nowNanos);
+            }
+        });
+    }
+
+    private <R> void take(Evaluation evaluation, QueuedCall<R> call, Step<R> step) {
+        if (step.writes()) {
+            evaluation.current = step.cell(evaluation.ballot, context.stamps().nowMicros());
+            evaluation.lastWriter = call;
+            call.wrote = true;
+        }
+        evaluation.results.add(new Result<>(call, step));
+    }
+
+    /** The caller of a call has stopped waiting. The others go on without it. */
+    void onGone(QueuedCall<?> call) {
+        Evaluation evaluation = present;
+        if (evaluation != null && call.equals(evaluation.awaited)) {
+            evaluation.awaited = null;
+            proceed(evaluation, context.clock().monotonicNanos());
+        }
+    }
+
+    @Override
+    public void onTick(long nowNanos) {
+        if (present != null) {
+            queue.feed(() -> detachIfSlow(nowNanos));
+        }
+    }
+
+    private void detachIfSlow(long nowNanos) {
+        Evaluation evaluation = present;
+        QueuedCall<?> call = evaluation == null ? null : evaluation.awaited;
+        if (evaluation == null || call == null) {
+            return;
+        }
+        long sinceNanos = call.runningSinceNanos;
+        if (sinceNanos != 0
+                ? nowNanos - sinceNanos >= SLOW_NANOS
+                : nowNanos - evaluation.dispatchedNanos >= UNSTARTED_NANOS) {
+            evaluation.awaited = null;
+            keepsTurn = true;
+            queue.onSlowFunction(this, call, nowNanos);
+            seal(evaluation);
+        }
+    }
+
+    /** Gives the machine what the calls up to here leave. */
+    private void seal(Evaluation evaluation) {
+        present = null;
+        evaluations.add(evaluation);
+        if (!evaluation.inDoubt && evaluation.results.stream().allMatch(Objects::isNull)) {
+            queue.later(driver::abandon);
+            end(Ending.DEFERRED);
+            return;
+        }
+        // Members with slower clocks still see a value that has just expired, so it is deleted before a call says so.
+        Cell next = context.hasJustEnded(evaluation.current)
+                ? Cell.tombstone(evaluation.ballot)
+                : evaluation.lastWriter == null ? null : evaluation.current;
+        queue.later(() -> driver.onEvaluated(next));
+    }
+
+    @Override
+    public void onApplied(Version applied, @Nullable Cell chosen) {
+        queue.feed(() -> {
+            if (!queue.isRunning(this)) {
+                return;
+            }
+            Evaluation evaluation = evaluationOf(applied);
+            for (Result<?> result : evaluation.results) {
+                if (result != null && !result.call().isOver) {
+                    Version written = result.call().equals(evaluation.lastWriter) ? applied : null;
+                    result.call().isOver = true;
+                    result.call().chosen = chosen;
+                    queue.later(() -> result.deliver(written));
+                }
+            }
+            end(Ending.APPLIED);
+        });
+    }
+
+    private Evaluation evaluationOf(Version applied) {
+        for (int i = evaluations.size() - 1; i >= 0; i--) {
+            if (evaluations.get(i).ballot.equals(applied)) {
+                return evaluations.get(i);
+            }
+        }
+        Invariants.check(isBlind, "only blind writes take effect without an evaluation");
+        Evaluation all = new Evaluation(null, applied, false, 0);
+        for (int i = 0; i < calls.size(); i++) {
+            all.results.add(blindResult(calls.get(i)));
+        }
+        all.lastWriter = calls.get(calls.size() - 1);
+        return all;
+    }
+
+    private static <R> Result<R> blindResult(QueuedCall<R> call) {
+        return new Result<>(call, call.compute(null));
+    }
+
+    @Override
+    public void onFailed(Failure failure) {
+        queue.feed(() -> {
+            if (!queue.isRunning(this)) {
+                return;
+            }
+            for (QueuedCall<?> call : calls) {
+                boolean wrote = call.wrote;
+                Failure own = call.wroteEarlier ? failure.afterEarlierWrite() : failure;
+                // A slow function that has written nothing tries again when it returns.
+                if (!call.isOver && (!queue.isDetached(call) || (wrote && failure.mayHaveApplied()))) {
+                    call.isOver = true;
+                    queue.later(() -> call.fail(own, wrote || call.wroteEarlier));
+                }
+            }
+            end(Ending.FAILED);
+        });
+    }
+
+    /** Ends the batch. Its machine has ended, or is about to be stopped. */
+    void end(Ending ending) {
+        releasedTurn &= ending == Ending.APPLIED;
+        Evaluation evaluation = present;
+        present = null;
+        if (evaluation != null) {
+            evaluation.awaited = null;
+        }
+        queue.onEnded(this, ending);
+    }
+}

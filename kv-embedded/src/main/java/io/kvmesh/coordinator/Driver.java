@@ -1,0 +1,316 @@
+package io.kvmesh.coordinator;
+
+import io.kvmesh.api.KvException;
+import io.kvmesh.api.OverloadedException;
+import io.kvmesh.membership.ClusterView;
+import io.kvmesh.model.KeyOfMap;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.Version;
+import io.kvmesh.protocol.Machine;
+import io.kvmesh.protocol.Quorum;
+import io.kvmesh.protocol.Reply;
+import io.kvmesh.protocol.Request;
+import io.kvmesh.protocol.Round;
+import io.kvmesh.replica.KeyReply;
+import io.kvmesh.replica.KeyService;
+import io.kvmesh.runtime.Lane;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BiFunction;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Runs one {@link Machine}: it owns the lock, the deadline and the exchanges with replicas.
+ *
+ * <p>The driver feeds the machine one event at a time, and performs the effects after it has released the lock. It
+ * gives each round its replicas and its ballot, waits for a new ring or after a preemption, and stops the machine at
+ * the deadline. An exchange stays open after that until its replicas have answered, so that what a slow replica owes
+ * counts against its budget and leads to hints.
+ */
+abstract class Driver extends EventLock implements Machine.Effects, ReplicaClient.Listener {
+    /** After so long a replica that did not know the ring is asked again. */
+    static final long RING_BEHIND_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
+
+    /** The random pause after a preemption is counted in rounds, each of at least this time. */
+    private static final long ROUND_NANOS_MIN = TimeUnit.MICROSECONDS.toNanos(250);
+
+    /** The bound of that pause doubles up to so many rounds, and stays below a quarter of the operation timeout. */
+    private static final int PAUSE_ROUNDS_MAX = 16;
+
+    final CoordinatorContext context;
+    final MapDescriptor map;
+    final KeyOfMap key;
+    final long deadlineNanos;
+
+    // All below is guarded by the lock.
+    private final List<ReplicaClient> exchanges = new ArrayList<>(2);
+    private @Nullable ReplicaPlan plan;
+    private Ballot ballot = Ballot.NONE;
+    private KeyService.DiskAccess disk = KeyService.DiskAccess.FORBIDDEN;
+    private Version above = Version.NONE;
+    private int preemptions;
+
+    /** When the round began that followed the latest preemption. */
+    private long retriedNanos;
+
+    /** Null unless the machine waits for another state of the ring. */
+    private Machine.@Nullable Retry ringWait;
+
+    private long ringWaitNanos;
+
+    Driver(CoordinatorContext context, MapDescriptor map, KeyOfMap key, long deadlineNanos) {
+        this.context = context;
+        this.map = map;
+        this.key = key;
+        this.deadlineNanos = deadlineNanos;
+    }
+
+    /** The machine. Called under the lock. */
+    abstract Machine machine();
+
+    /** The replicas for a round that begins now. */
+    abstract ReplicaPlan newPlan();
+
+    /**
+     * The ballot for a round that begins now.
+     *
+     * @throws KvException if there is none
+     */
+    abstract Ballot newBallot(Version newerThan);
+
+    /** What the machine learns of a round that begins now. */
+    abstract Round newRound(ReplicaPlan next, Ballot nextBallot);
+
+    /** Whether some replica may have stored a cell that the calls wrote. Called under the lock. */
+    abstract boolean mayHaveApplied();
+
+    /** The machine was stopped without a result. Called once, outside the lock. */
+    abstract void onFailure(Failure failure);
+
+    /** Begins a round, unless the machine has ended. */
+    final void beginRound(Version newerThan, KeyService.DiskAccess access) {
+        ReplicaPlan next = newPlan();
+        if (!next.isPossible()) {
+            feed(() -> stop(Failure.Kind.OTHER, "too few replicas are left", (verb, what) -> next.unavailable(verb)));
+            return;
+        }
+        Ballot nextBallot;
+        try {
+            nextBallot = newBallot(newerThan);
+        } catch (KvException e) {
+            feed(() -> stop(e));
+            return;
+        }
+        Round round = newRound(next, nextBallot);
+        feed(() -> {
+            if (!machine().isDone()) {
+                plan = next;
+                ballot = nextBallot;
+                disk = access;
+                machine().begin(round);
+                // Later events come on other threads.
+                disk = KeyService.DiskAccess.FORBIDDEN;
+            }
+        });
+    }
+
+    @Override
+    public final void send(int exchange, List<NodeId> to, Request request) {
+        ReplicaClient client = exchange(exchange);
+        KeyService.DiskAccess access = disk;
+        client.open |= Quorum.setOf(client.quorum().replicas(), to);
+        client.ended = false;
+        if (request instanceof Request.Accept accept && accept.kind() == Request.Kind.WRITE_BACK) {
+            context.readRepairs().add(to.size());
+        }
+        later(() -> client.send(to, request, access));
+    }
+
+    /** The exchange of a number; a new one belongs to the present round. Called under the lock. */
+    final ReplicaClient exchange(int number) {
+        for (int i = exchanges.size() - 1; i >= 0; i--) {
+            if (exchanges.get(i).number == number) {
+                return exchanges.get(i);
+            }
+        }
+        ReplicaClient client =
+                new ReplicaClient(number, context, map, key, Objects.requireNonNull(plan), ballot, deadlineNanos, this);
+        exchanges.add(client);
+        return client;
+    }
+
+    @Override
+    public void onReply(ReplicaClient exchange, NodeId from, KeyReply reply) {
+        feed(() -> {
+            if (!(reply.reply() instanceof Reply.Notice)) {
+                exchange.open &= ~exchange.quorum().bit(from);
+            }
+            machine().onReply(exchange.number, from, reply.reply());
+        });
+    }
+
+    @Override
+    public void onTick(long nowNanos) {
+        feed(() -> {
+            if (nowNanos - deadlineNanos >= 0) {
+                stopAtDeadline();
+            } else if (ringWait != null && !machine().isDone()) {
+                endRingWaitIfDue(nowNanos);
+            } else {
+                machine().onTick(nowNanos);
+            }
+        });
+    }
+
+    @Override
+    public final void nextRound(Machine.Retry why, Version newerThan) {
+        above = newerThan;
+        boolean isPreempted = why == Machine.Retry.CONTENTION || why == Machine.Retry.IN_DOUBT;
+        if (why == Machine.Retry.IN_DOUBT && newest().failures.isOfDisks()) {
+            stopForFailures();
+        } else if (why == Machine.Retry.NOW) {
+            later(() -> beginRound(newerThan, KeyService.DiskAccess.FORBIDDEN));
+        } else if (isPreempted) {
+            beginAfterPause(newerThan);
+        } else if (why == Machine.Retry.FAILURES && !hasRingChanged()) {
+            stopForFailures();
+        } else {
+            ringWait = why;
+            ringWaitNanos = context.clock().monotonicNanos();
+        }
+    }
+
+    /** The first retry follows at once, since the ballot was often just too low. A rival needs time for two rounds. */
+    private void beginAfterPause(Version newerThan) {
+        long nowNanos = context.clock().monotonicNanos();
+        Runnable begin = () -> beginRound(newerThan, KeyService.DiskAccess.FORBIDDEN);
+        if (preemptions++ == 0) {
+            retriedNanos = nowNanos;
+            later(begin);
+            return;
+        }
+        long rounds = Math.min(PAUSE_ROUNDS_MAX, 1L << Math.min(preemptions - 1, 10));
+        long boundNanos = rounds * Math.max(ROUND_NANOS_MIN, nowNanos - retriedNanos);
+        long pauseNanos = context.random().nextLong(1 + Math.min(boundNanos, context.operationTimeoutNanos() / 4));
+        retriedNanos = nowNanos + pauseNanos;
+        later(() -> context.scheduler().schedule(Lane.READ, pauseNanos, begin));
+    }
+
+    private void endRingWaitIfDue(long nowNanos) {
+        boolean mayHaveCaughtUp =
+                ringWait == Machine.Retry.RING_BEHIND && nowNanos - ringWaitNanos >= RING_BEHIND_PAUSE_NANOS;
+        if ((mayHaveCaughtUp || hasRingChanged()) && newPlan().isPossible()) {
+            Version newerThan = above;
+            ringWait = null;
+            later(() -> beginRound(newerThan, KeyService.DiskAccess.FORBIDDEN));
+        }
+    }
+
+    private boolean hasRingChanged() {
+        return !context.view().get().epoch().equals(Objects.requireNonNull(plan).epoch());
+    }
+
+    @Override
+    public final void markSlow(List<NodeId> replicas) {
+        context.slowReplicas().mark(replicas, context.clock().monotonicNanos());
+    }
+
+    /** Ends the exchanges that wait for nothing. The newest one stays while the machine runs: it brings the ticks. */
+    @Override
+    final void afterEvent() {
+        boolean isDone = machine().isDone();
+        for (int i = 0; i < exchanges.size(); i++) {
+            ReplicaClient client = exchanges.get(i);
+            if (client.open != 0 || client.ended) {
+                continue;
+            }
+            if (client.isStampDoubted()) {
+                context.stamps().refused();
+            }
+            if (isDone || i < exchanges.size() - 1) {
+                client.ended = true;
+                later(client::end);
+            } else if (!client.hasAskedOthers()) {
+                later(() -> feed(() -> requireTicks(client)));
+            }
+        }
+    }
+
+    private void requireTicks(ReplicaClient client) {
+        try {
+            if (!client.ended) {
+                client.requireTicks();
+            }
+        } catch (OverloadedException e) {
+            stop(e);
+        }
+    }
+
+    /** Stops the machine because its time is over. No effect once it has ended. */
+    final void expire() {
+        feed(this::stopAtDeadline);
+    }
+
+    private void stopAtDeadline() {
+        if (!machine().isDone()) {
+            if (!exchanges.isEmpty() && newest().isStampDoubted()) {
+                context.stamps().refused();
+            }
+            String over = context.timeIsOver();
+            String details = details();
+            stop(Failure.Kind.TIMEOUT, over, (verb, what) -> overloaded(what, over + details));
+        }
+    }
+
+    /** The error of an update whose time ended before it wrote anything. */
+    static KvException overloaded(String outcome, String reason) {
+        return new OverloadedException(outcome + ": " + reason + ". Nothing was written; retry later.");
+    }
+
+    private void stopForFailures() {
+        FailureLog failures = newest().failures;
+        stop(
+                failures.isOfDisks() ? Failure.Kind.DISKS : Failure.Kind.OTHER,
+                failures.isOfDisks() ? "too few disks take writes" : "too many replicas failed",
+                (verb, what) -> failures.nothingDone(what, context.view().get()));
+    }
+
+    private void stop(KvException reason) {
+        stop(Failure.Kind.OTHER, String.valueOf(reason.getMessage()), (verb, what) -> reason);
+    }
+
+    private void stop(Failure.Kind kind, String reason, BiFunction<String, String, KvException> plain) {
+        if (!machine().isDone()) {
+            machine().stop();
+            report(kind, reason, plain);
+        }
+    }
+
+    /** Reports the end of a machine that has stopped. Called under the lock. */
+    final void report(Failure.Kind kind, String reason, BiFunction<String, String, KvException> plain) {
+        boolean mayHaveApplied = mayHaveApplied() || exchanges.stream().anyMatch(ReplicaClient::mayBeKept);
+        Failure failure = new Failure(kind, reason, details(), mayHaveApplied, plain);
+        later(() -> onFailure(failure));
+    }
+
+    private String details() {
+        if (exchanges.isEmpty()) {
+            return "";
+        }
+        ReplicaClient client = newest();
+        ClusterView view = context.view().get();
+        String ring = " while the ring is changing, of which replicas know another state than this member";
+        return (ringWait == null ? "" : ring)
+                + client.describeVotes()
+                + FailureLog.describeSilent(view, client.quorum().list(client.open))
+                + client.failures.describe(view);
+    }
+
+    /** The exchange that began last. Called under the lock. */
+    final ReplicaClient newest() {
+        return exchanges.get(exchanges.size() - 1);
+    }
+}

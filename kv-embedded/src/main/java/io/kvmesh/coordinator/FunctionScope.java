@@ -1,0 +1,23 @@
+package io.kvmesh.coordinator;
+
+import io.kvmesh.model.Cell;
+import org.jspecify.annotations.Nullable;
+
+/** Tells which threads are inside a function of the application. Safe for any thread. */
+final class FunctionScope {
+    private final ThreadLocal<@Nullable Boolean> inside = new ThreadLocal<>();
+
+    boolean isInside() {
+        return inside.get() != null;
+    }
+
+    <R> Step<R> run(Update<R> update, @Nullable Cell cell) {
+        Boolean outer = inside.get();
+        inside.set(true);
+        try {
+            return update.apply(cell);
+        } finally {
+            inside.set(outer);
+        }
+    }
+}

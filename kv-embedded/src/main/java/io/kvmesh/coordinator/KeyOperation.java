@@ -1,0 +1,84 @@
+package io.kvmesh.coordinator;
+
+import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.api.KvException;
+import io.kvmesh.api.StoreClosedException;
+import io.kvmesh.api.StoreReadOnlyException;
+import io.kvmesh.api.WriteTimeoutException;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.KeyOfMap;
+import io.kvmesh.model.MapDescriptor;
+
+/**
+ * An operation that may write one key. It words the errors of all such operations.
+ *
+ * @param <R> what the caller learns
+ */
+abstract class KeyOperation<R> extends Operation<R> {
+    final MapDescriptor map;
+    final KeyOfMap key;
+    final ConsistencyLevel level;
+
+    KeyOperation(CoordinatorContext context, MapDescriptor map, Key key, ConsistencyLevel level, long deadlineNanos) {
+        super(context, deadlineNanos);
+        this.map = map;
+        this.key = new KeyOfMap(map.id(), key);
+        this.level = level;
+    }
+
+    /** Whether it writes the same whatever the key has. */
+    abstract boolean isBlind();
+
+    /** @param wrote whether this operation is among the writers of which the failure says that they may have applied */
+    final void fail(Failure failure, boolean wrote) {
+        boolean isUnknown =
+                wrote && (failure.mayHaveApplied() || (isBlind() && failure.kind() == Failure.Kind.TIMEOUT));
+        if (!isUnknown) {
+            fail(failure.notApplied(isBlind() ? "write" : "change", notApplied()));
+        } else if (failure.kind() == Failure.Kind.DISKS) {
+            fail(new StoreReadOnlyException(
+                    KvException.Outcome.UNKNOWN, unknown(failure.reason() + failure.details())));
+        } else {
+            failUnknown(failure.reason() + failure.details());
+        }
+    }
+
+    final void failUnknown(String reason) {
+        fail(new WriteTimeoutException(unknown(reason)));
+    }
+
+    final void failNotApplied(String reason) {
+        fail(Driver.overloaded(notApplied(), reason));
+    }
+
+    @Override
+    final KvException interrupted(InterruptedException cause) {
+        return new WriteTimeoutException(unknown("the calling thread was interrupted"), cause);
+    }
+
+    @Override
+    final StoreClosedException closed() {
+        return new StoreClosedException(
+                unknown("the store was closed before enough replicas had answered"), KvException.Outcome.UNKNOWN);
+    }
+
+    final String notApplied() {
+        return describe() + (isBlind() ? " was not written" : " was not changed");
+    }
+
+    private String unknown(String reason) {
+        return isBlind()
+                ? describe() + " may or may not be written: " + reason + ". Writing it again is safe."
+                : describe() + " may or may not be changed: " + reason + ". Read it to find out.";
+    }
+
+    private String describe() {
+        return "key " + key.key() + " of map '" + map.name() + "'" + (isBlind() ? " at " + level : "");
+    }
+
+    /** A caller sees its own write, also where this member stores no copy of it. */
+    @Override
+    final void ending() {
+        context.forgetRead(key.map(), key.key());
+    }
+}

@@ -1,0 +1,423 @@
+package io.kvmesh.coordinator;
+
+import io.kvmesh.model.KeyOfMap;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.Version;
+import io.kvmesh.protocol.Arbiter.Claim;
+import io.kvmesh.protocol.CasMachine;
+import io.kvmesh.replica.KeyRequest;
+import io.kvmesh.replica.KeyService;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Iterator;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The calls of this member that write one key at a majority level: steps 16 to 19. Safe for any thread.
+ *
+ * <ol>
+ *   <li>One {@link Batch} is under way at a time, and takes the calls that wait, in their order.
+ *   <li>A batch needs the {@link Turn} to run its calls, unless they are blind writes of a key without contention. The
+ *       request rides on the first prepare. For a contended key it goes first, alone.
+ *   <li>A slow function leaves its batch, and holds the turn until a batch of its own has proposed the result.
+ *   <li>Reads and repairs go to the head of the queue, and ahead of such a function at once. Other calls go ahead of
+ *       it as {@link UpdateOperation#mayBypass} says.
+ *   <li>The time of a waiting call starts again whenever the queue moves, here or at the arbiter. It stands still
+ *       while a function runs.
+ * </ol>
+ */
+final class KeyQueue extends EventLock {
+    private final KeyQueues queues;
+    private final KeyOfMap key;
+    private final ArrayDeque<QueuedCall<?>> waiting = new ArrayDeque<>(1);
+
+    /** The calls that go ahead of the turn. */
+    private final ArrayDeque<QueuedCall<?>> bypassing = new ArrayDeque<>(0);
+
+    /** The calls whose slow function runs, or has returned and is not in a batch yet. */
+    private final List<QueuedCall<?>> detached = new ArrayList<>(0);
+
+    /** The detached call that holds the turn. */
+    private @Nullable QueuedCall<?> holder;
+
+    private @Nullable Batch batch;
+    private @Nullable Turn turn;
+
+    /** No waiting call expires before this time. Null while the queue has not moved. */
+    private @Nullable Long extendedNanos;
+
+    /** Whether the next batch may begin in the present thread, and how that may use the disk. */
+    private KeyService.@Nullable DiskAccess startHere = KeyService.DiskAccess.FORBIDDEN;
+
+    /** Under which number the queue gets ticks; 0 if it gets none. */
+    private long watchNumber;
+
+    private boolean isRetired;
+
+    KeyQueue(KeyQueues queues, KeyOfMap key) {
+        this.queues = queues;
+        this.key = key;
+    }
+
+    /** Takes a call. Leaves its {@link QueuedCall#queue} unset if this queue has retired, and another one is needed. */
+    void add(QueuedCall<?> call) {
+        feed(() -> {
+            if (!isRetired) {
+                call.queue = this;
+                if (waiting.size() >= UpdateOperation.WAITING_MAX) {
+                    fail(call, UpdateOperation.QUEUE_IS_FULL);
+                } else if (call.mode != CasMachine.Mode.REPAIR) {
+                    waiting.add(call);
+                } else if (ahead().isAtLeast(Claim.SLOW)) {
+                    bypassing.add(call);
+                } else {
+                    waiting.addFirst(call);
+                }
+                boolean blocks = call.where == UpdateOperation.Where.CALLER;
+                startHere = blocks ? KeyService.DiskAccess.ALLOWED : KeyService.DiskAccess.FORBIDDEN;
+            }
+        });
+    }
+
+    @Override
+    void afterEvent() {
+        if (batch == null && !isRetired) {
+            advance();
+        }
+        startHere = KeyService.DiskAccess.FORBIDDEN;
+        if (watchNumber == 0
+                && !isRetired
+                && (batch == null || !waiting.isEmpty() || !bypassing.isEmpty() || holder != null)) {
+            watchNumber = queues.watch(this);
+        }
+    }
+
+    private void advance() {
+        if (first(bypassing) != null) {
+            start(take(bypassing), true);
+            return;
+        }
+        QueuedCall<?> next = holder != null ? holder : first(waiting);
+        if (next == null) {
+            releaseTurn();
+            isRetired = detached.isEmpty();
+            if (isRetired) {
+                queues.retire(key, this, watchNumber);
+            }
+        } else if (!next.isRunning && !mustWaitForTurn(next)) {
+            // The result of a slow function is proposed alone, so that the turn passes on after it.
+            boolean isResuming = next.equals(holder);
+            holder = null;
+            detached.remove(next);
+            start(isResuming ? List.of(next) : take(waiting), false);
+        }
+    }
+
+    private boolean mustWaitForTurn(QueuedCall<?> next) {
+        if (turn == null && queues.isContended(key)) {
+            turn = queues.newTurn(next);
+        }
+        if (turn != null && !turn.isRequested()) {
+            requestTurn(turn, next.claim(), queues.nowNanos());
+        }
+        return turn != null && !turn.isGranted();
+    }
+
+    private static @Nullable QueuedCall<?> first(ArrayDeque<QueuedCall<?>> calls) {
+        while (!calls.isEmpty() && calls.peek().isGone()) {
+            calls.poll();
+        }
+        return calls.peek();
+    }
+
+    /** Takes the first call, and those behind it that can share its rounds. */
+    private static List<QueuedCall<?>> take(ArrayDeque<QueuedCall<?>> calls) {
+        List<QueuedCall<?>> taken = new ArrayList<>(Math.min(calls.size(), Batch.CALLS_MAX));
+        taken.add(calls.remove());
+        for (QueuedCall<?> next = first(calls);
+                next != null && taken.size() < Batch.CALLS_MAX && next.mayJoin(taken.get(0));
+                next = first(calls)) {
+            taken.add(calls.remove());
+        }
+        return taken;
+    }
+
+    private void start(List<QueuedCall<?>> calls, boolean bypasses) {
+        calls.forEach(this::extendDeadline);
+        Batch next = new Batch(this, calls, bypasses, turn);
+        batch = next;
+        KeyService.DiskAccess disk = startHere;
+        later(disk != null ? () -> next.start(disk) : () -> queues.startElsewhere(next));
+    }
+
+    /** The ticket whose request is to ride on the prepares of a batch; null if the key has no arbiter. */
+    @Nullable
+    Turn turnOnPrepare(Batch preparing, ReplicaPlan plan) {
+        if (turn == null && isRunning(preparing)) {
+            turn = queues.newTurn(preparing.calls.get(0).context, plan);
+        }
+        return isRunning(preparing) ? turn : null;
+    }
+
+    boolean isRunning(Batch some) {
+        return some.equals(batch);
+    }
+
+    /** False while an earlier function of the batch holds the turn. */
+    boolean mayRunFunctions(Batch running) {
+        return running.bypasses || holder == null;
+    }
+
+    boolean isDetached(QueuedCall<?> call) {
+        return detached.contains(call);
+    }
+
+    /** The batch goes on without a call whose function is slow. */
+    void onSlowFunction(Batch of, QueuedCall<?> call, long nowNanos) {
+        detached.add(call);
+        call.slowRuns++;
+        if (!of.bypasses) {
+            holder = call;
+            if (turn != null) {
+                requestTurn(turn, claimOf(call), nowNanos);
+            }
+        }
+    }
+
+    private static Claim claimOf(QueuedCall<?> slow) {
+        return slow.runs > 1 ? Claim.EXCLUSIVE : Claim.SLOW;
+    }
+
+    void onSlowFunctionReturned(QueuedCall<?> call, long nowNanos) {
+        extend(nowNanos);
+        if (call.isGone()) {
+            forget(call);
+        } else if (call.slowRuns >= UpdateOperation.SLOW_RUNS_MAX) {
+            fail(call, "others change it faster than its function runs");
+        } else if (!call.equals(holder) && (batch == null || !batch.calls.contains(call))) {
+            detached.remove(call);
+            bypassing.addFirst(call);
+        }
+    }
+
+    /** A batch is over. Its calls without a result wait again, before all others. */
+    void onEnded(Batch ended, Batch.Ending ending) {
+        batch = null;
+        for (int i = ended.calls.size() - 1; i >= 0; i--) {
+            QueuedCall<?> call = ended.calls.get(i);
+            call.wroteEarlier |= call.wrote;
+            call.wrote = false;
+            if (call.isGone()) {
+                forget(call);
+            } else if (call.isRunning) {
+                if (!isDetached(call)) {
+                    detached.add(call);
+                }
+            } else if (!call.equals(holder)) {
+                detached.remove(call);
+                (ended.bypasses ? bypassing : waiting).addFirst(call);
+            }
+        }
+        if (ending == Batch.Ending.APPLIED && !(waiting.isEmpty() && bypassing.isEmpty() && holder == null)) {
+            extend(queues.nowNanos());
+        }
+        boolean isUnused = ending == Batch.Ending.DEFERRED || (turn != null && !turn.isGranted());
+        if (!ended.bypasses && ended.hasReleasedTurn()) {
+            turn = null;
+        } else if (!ended.bypasses && holder == null && (!isUnused || ending == Batch.Ending.FAILED)) {
+            releaseTurn();
+        }
+        // Where every reply is at hand at once, one caller would work for all others, on an ever deeper stack.
+        startHere = ended.isStarted() ? KeyService.DiskAccess.FORBIDDEN : null;
+    }
+
+    private void forget(QueuedCall<?> call) {
+        detached.remove(call);
+        holder = call.equals(holder) ? null : holder;
+    }
+
+    private void requestTurn(Turn ticket, Claim claim, long nowNanos) {
+        KeyRequest.TurnTag request = ticket.request(claim, nowNanos);
+        later(() -> queues.send(key, request));
+    }
+
+    private void releaseTurn() {
+        if (turn != null) {
+            KeyRequest.TurnTag release = turn.tag(Claim.NONE);
+            turn = null;
+            later(() -> queues.send(key, release));
+        }
+    }
+
+    /** A replica has told what other members claim the key for. Safe without the lock. */
+    void noteClaim(Claim claim) {
+        queues.noteClaim(key, claim);
+    }
+
+    /** See {@link TurnService.Listener#onStatus}. */
+    void onStatus(NodeId arbiter, long ticket, Claim ahead, Version stored) {
+        feed(() -> {
+            if (turn == null || turn.number != ticket) {
+                later(() -> queues.send(key, new KeyRequest.TurnTag(arbiter, ticket, Claim.NONE)));
+                return;
+            }
+            if (turn.onStatus(ahead, stored)) {
+                extend(queues.nowNanos());
+            }
+            if (ahead != Claim.NONE) {
+                queues.noteClaim(key, ahead);
+            } else if (!turn.hasWaited()) {
+                queues.noteFree(key);
+            }
+        });
+    }
+
+    /** Called every few milliseconds while calls wait or a slow function runs. */
+    void onTick(long nowNanos) {
+        feed(() -> {
+            if (holder != null && holder.isRunning) {
+                extend(nowNanos);
+            }
+            keepTurn(nowNanos);
+            letCallsBypass(nowNanos);
+            expireFirst(waiting, nowNanos);
+            expireFirst(bypassing, nowNanos);
+            if (holder != null) {
+                expireIfDue(holder, nowNanos);
+            }
+            if (batch != null && (first(waiting) != null || first(bypassing) != null)) {
+                batch.onOthersWaiting(nowNanos);
+            }
+            if (batch != null) {
+                expireBatch(batch, nowNanos);
+            }
+        });
+    }
+
+    private void keepTurn(long nowNanos) {
+        if (turn != null && turn.isArbiterSilent(nowNanos)) {
+            queues.noteSilent(turn.arbiter, nowNanos);
+            releaseTurn();
+        }
+        if (turn == null && holder != null) {
+            turn = queues.newTurn(holder);
+        }
+        // A batch renews the ticket with each prepare, and must not take it again after its accept has released it.
+        boolean isWithBatch = batch != null && !batch.bypasses && holder == null;
+        if (turn != null && !isWithBatch && turn.isDueForRenewal(nowNanos)) {
+            QueuedCall<?> next = first(waiting);
+            Claim wanted = next == null ? Claim.BLIND : next.claim();
+            requestTurn(turn, holder != null && holder.isRunning ? claimOf(holder) : wanted, nowNanos);
+        }
+    }
+
+    /** What the waiting calls wait for, on this member or another one. */
+    private Claim ahead() {
+        if (holder != null && holder.isRunning) {
+            return claimOf(holder);
+        }
+        return turn == null ? Claim.NONE : turn.ahead();
+    }
+
+    private void letCallsBypass(long nowNanos) {
+        Claim ahead = ahead();
+        if (!ahead.isAtLeast(Claim.SLOW)) {
+            return;
+        }
+        for (Iterator<QueuedCall<?>> all = waiting.iterator(); all.hasNext(); ) {
+            QueuedCall<?> call = all.next();
+            if (call.bypassNanos == 0) {
+                call.bypassNanos = (nowNanos + call.bypassDelayNanos()) | 1;
+            }
+            boolean isDue = nowNanos - call.bypassNanos >= 0 && call.mayBypass(ahead == Claim.EXCLUSIVE);
+            if (isDue || call.mode == CasMachine.Mode.REPAIR) {
+                all.remove();
+                bypassing.add(call);
+            }
+        }
+    }
+
+    /** The calls are in the order of their deadlines, near enough. */
+    private void expireFirst(ArrayDeque<QueuedCall<?>> calls, long nowNanos) {
+        QueuedCall<?> call = first(calls);
+        while (call != null && expireIfDue(call, nowNanos)) {
+            call = first(calls);
+        }
+    }
+
+    private void expireBatch(Batch running, long nowNanos) {
+        if (nowNanos - running.deadlineNanos >= 0) {
+            later(running::expire);
+        } else {
+            running.calls.forEach(call -> expireIfDue(call, nowNanos));
+        }
+    }
+
+    /** A blocking caller has reached the deadline of its call. The call fails now, or gets a later deadline. */
+    void onDeadline(QueuedCall<?> call) {
+        long nowNanos = queues.nowNanos();
+        feed(() -> {
+            if (batch != null && nowNanos - batch.deadlineNanos >= 0 && batch.calls.contains(call)) {
+                // The driver can say which replicas were silent.
+                later(batch::expire);
+                later(() -> feed(() -> expireIfDue(call, nowNanos)));
+            } else {
+                expireIfDue(call, nowNanos);
+            }
+        });
+    }
+
+    /** Returns whether the call has failed. The time of its own function does not count. */
+    private boolean expireIfDue(QueuedCall<?> call, long nowNanos) {
+        if (call.isRunning) {
+            call.deadlineNanos = nowNanos + call.context.operationTimeoutNanos();
+        } else if (batch == null || !call.wrote) {
+            extendDeadline(call);
+        }
+        if (call.isGone() || nowNanos - call.deadlineNanos < 0) {
+            return false;
+        }
+        fail(call, call.context.timeIsOver());
+        return true;
+    }
+
+    private void fail(QueuedCall<?> call, String reason) {
+        call.isOver = true;
+        later(call.wrote || call.wroteEarlier ? () -> call.failUnknown(reason) : () -> call.failNotApplied(reason));
+        drop(call);
+    }
+
+    /** A call has ended for another reason than its batch: an interrupt, an error, or the close of the store. */
+    void onCallerGone(QueuedCall<?> call) {
+        feed(() -> {
+            call.isOver = true;
+            drop(call);
+        });
+    }
+
+    private void drop(QueuedCall<?> call) {
+        forget(call);
+        Batch running = batch;
+        if (running == null) {
+            return;
+        }
+        if (running.calls.stream().allMatch(QueuedCall::isGone)) {
+            later(running::abandon);
+            running.end(Batch.Ending.FAILED);
+        } else {
+            running.onGone(call);
+        }
+    }
+
+    private void extend(long nowNanos) {
+        extendedNanos = nowNanos + queues.operationTimeoutNanos();
+    }
+
+    /** The caller of a repair has a deadline of its own. */
+    private void extendDeadline(QueuedCall<?> call) {
+        if (extendedNanos != null && call.mode != CasMachine.Mode.REPAIR && extendedNanos - call.deadlineNanos > 0) {
+            call.deadlineNanos = extendedNanos;
+        }
+    }
+}

@@ -1,0 +1,202 @@
+package io.kvmesh.coordinator;
+
+import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.api.KvException;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.Mutation;
+import io.kvmesh.model.Version;
+import io.kvmesh.runtime.Lane;
+import io.kvmesh.runtime.Scheduler;
+import io.kvmesh.storage.SeenCell;
+import io.kvmesh.storage.StorageEngine;
+import io.kvmesh.storage.WriteCallback;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Applies an update in a standalone store. Safe for any thread.
+ *
+ * <ol>
+ *   <li>A function of the application takes the turn of its key from {@link LocalTurns}. Other calls wait only if the
+ *       turn is taken.
+ *   <li>The update runs on the cell that the key has. If it changes nothing, the operation was a read.
+ *   <li>The engine takes the new cell, with a timestamp above the old one, only if the key has not been written since.
+ *       Otherwise the update runs again, unless its input is the same.
+ * </ol>
+ *
+ * @param <R> what the caller learns
+ */
+final class LocalCas<R> extends UpdateOperation<R> implements WriteCallback {
+    private final LocalTurns turns;
+    private final boolean isBlind;
+
+    /** Whether the call is in a queue of {@link LocalTurns}. */
+    private volatile boolean isQueued;
+
+    /** Whether the call waits for the turn or a thread, or runs its update. That time does not count. */
+    private volatile boolean isComputing = true;
+
+    private volatile int runs;
+
+    /** What the caller learns once the write is acknowledged. */
+    private volatile @Nullable Step<R> step;
+
+    private volatile Scheduler.@Nullable Cancellable bypassTimer;
+
+    LocalCas(
+            CoordinatorContext context,
+            LocalTurns turns,
+            MapDescriptor map,
+            Key key,
+            ConsistencyLevel level,
+            Update<R> update,
+            boolean isBlind,
+            Where where,
+            long deadlineNanos) {
+        super(context, map, key, level, update, where, deadlineNanos);
+        this.turns = turns;
+        this.isBlind = isBlind;
+    }
+
+    /** Unless the call has to wait or belongs to a thread of the store, it runs in this one and may read the disk. */
+    void start() {
+        isQueued = hasFunction() || turns.isTaken(key.map(), key.key());
+        int ahead = isQueued ? turns.enter(this) : 0;
+        if (ahead > WAITING_MAX) {
+            failNotApplied(QUEUE_IS_FULL);
+        } else if (ahead > 0) {
+            awaitBypass();
+        } else if (where != Where.STORE) {
+            run();
+        } else if (!offer(this::run)) {
+            failNotApplied("too many asynchronous calls wait for a thread");
+        }
+    }
+
+    private void awaitBypass() {
+        if (!mayBypass(false)) {
+            return;
+        }
+        bypassTimer = context.scheduler().schedule(Lane.READ, bypassDelayNanos(), () -> {
+            if (turns.bypass(this)) {
+                isQueued = false;
+                dispatch(this::run);
+            } else if (isQueued && runs == 0) {
+                awaitBypass();
+            }
+        });
+    }
+
+    /** The call has come to the head of its queue. */
+    void onTurn() {
+        Scheduler.Cancellable timer = bypassTimer;
+        if (timer != null) {
+            timer.cancel();
+        }
+        dispatch(this::run);
+    }
+
+    /** Whether a write has gone ahead of this call's function before. */
+    boolean isRerunning() {
+        return runs > 1;
+    }
+
+    private void run() {
+        try {
+            if (!isDone()) {
+                applyUntilUnchanged();
+            }
+        } catch (KvException e) {
+            fail(e);
+        } catch (RuntimeException | Error e) {
+            throwToCaller(e);
+        } finally {
+            isComputing = false;
+            leaveQueue();
+        }
+    }
+
+    private void applyUntilUnchanged() {
+        StorageEngine engine = context.engine();
+        int slowRuns = 0;
+        long beganNanos = context.clock().monotonicNanos();
+        deadlineNanos = beganNanos + context.operationTimeoutNanos();
+        while (true) {
+            SeenCell seen = engine.see(key.map(), key.key());
+            Step<R> next = computedFor(seen.cell());
+            if (next == null) {
+                runs = runs + 1;
+                next = compute(seen.cell());
+            }
+            if (!next.writes()) {
+                finish(next, null);
+                return;
+            }
+            long nowNanos = context.clock().monotonicNanos();
+            if (nowNanos - beganNanos >= Batch.SLOW_NANOS && ++slowRuns < SLOW_RUNS_MAX) {
+                deadlineNanos = nowNanos + context.operationTimeoutNanos();
+            }
+            step = next;
+            if (engine.writeIfUnchanged(new Mutation(key.map(), key.key(), newCell(next, seen)), seen, this)) {
+                return;
+            } else if (nowNanos - deadlineNanos > 0) {
+                failNotApplied("others change it faster than its function runs");
+                return;
+            }
+            beganNanos = nowNanos;
+        }
+    }
+
+    private Cell newCell(Step<R> next, SeenCell seen) {
+        long micros = context.stampAbove(seen.version(), context.stamps().next());
+        Version version = new Version(micros, context.self());
+        written = version;
+        return next.cell(version, context.stamps().nowMicros());
+    }
+
+    private void leaveQueue() {
+        if (isQueued) {
+            isQueued = false;
+            turns.leave(this);
+        }
+    }
+
+    @Override
+    public void onWritten(@Nullable Version newer) {
+        finish(Objects.requireNonNull(step), written);
+    }
+
+    @Override
+    public void onFailed(KvException reason) {
+        fail(reason);
+    }
+
+    /** The writer may sync the log in its own thread, unless other calls would wait for that. */
+    @Override
+    public boolean isAwaited() {
+        return where == Where.CALLER && !(isQueued && turns.hasWaiters(key));
+    }
+
+    @Override
+    boolean isBlind() {
+        return isBlind;
+    }
+
+    @Override
+    void expire() {
+        long nowNanos = context.clock().monotonicNanos();
+        if (isComputing) {
+            deadlineNanos = nowNanos + context.operationTimeoutNanos();
+        } else if (nowNanos - deadlineNanos >= 0) {
+            failUnknown(context.timeIsOver());
+        }
+    }
+
+    @Override
+    void ended() {
+        super.ended();
+        leaveQueue();
+    }
+}

@@ -1,0 +1,112 @@
+package io.kvmesh.coordinator;
+
+import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.api.KvException;
+import io.kvmesh.api.StoreClosedException;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.Mutation;
+import io.kvmesh.model.Version;
+import io.kvmesh.storage.WriteCallback;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A blind write in a standalone store. Safe for any thread.
+ *
+ * <p>The write gets its timestamp before its place in the log, so the engine may find that the key has a newer cell.
+ * That cell may be computed from an older one, and must not hide this write. The write is then repeated as a
+ * {@link LocalCas}.
+ */
+final class LocalWrite extends KeyOperation<Void> implements WriteCallback {
+    private final LocalTurns turns;
+    private final Step<Void> write;
+    private final boolean awaited;
+
+    /** @param awaited whether the calling thread waits for the write next, so that it may sync the log itself */
+    LocalWrite(
+            CoordinatorContext context,
+            LocalTurns turns,
+            MapDescriptor map,
+            Key key,
+            Step<Void> write,
+            ConsistencyLevel level,
+            boolean awaited,
+            long deadlineNanos) {
+        super(context, map, key, level, deadlineNanos);
+        this.turns = turns;
+        this.write = write;
+        this.awaited = awaited;
+    }
+
+    void start() {
+        try {
+            Version version = nextVersion();
+            written = version;
+            Cell cell = write.cell(version, context.stamps().nowMicros());
+            context.engine().write(new Mutation(key.map(), key.key(), cell), this);
+        } catch (KvException e) {
+            onFailed(e);
+        }
+    }
+
+    /** After the clock was set back the key may have a newer version. */
+    private Version nextVersion() {
+        long givenMicros = context.stamps().latestGivenMicros();
+        long micros = context.stamps().next();
+        Version stored = micros > givenMicros ? null : context.engine().readVersion(key.map(), key.key());
+        return new Version(context.stampAbove(stored, micros), context.self());
+    }
+
+    @Override
+    public void onWritten(@Nullable Version newer) {
+        if (newer == null) {
+            succeed(null);
+        } else if (!isDone()) {
+            LocalCas<Void> again = new LocalCas<>(
+                    context,
+                    turns,
+                    map,
+                    key.key(),
+                    level,
+                    cell -> write,
+                    true,
+                    UpdateOperation.Where.INLINE,
+                    deadlineNanos);
+            again.listen(() -> endAs(again));
+            again.start();
+        }
+    }
+
+    private void endAs(Operation<Void> again) {
+        written = again.written;
+        try {
+            succeed(again.resultNow());
+        } catch (KvException e) {
+            fail(e);
+        } catch (RuntimeException | Error e) {
+            throwToCaller(e);
+        }
+    }
+
+    @Override
+    public void onFailed(KvException reason) {
+        boolean isClosed = reason instanceof StoreClosedException && reason.outcome() != KvException.Outcome.UNKNOWN;
+        fail(isClosed ? new StoreClosedException(notApplied() + ": " + reason.getMessage()) : reason);
+    }
+
+    @Override
+    public boolean isAwaited() {
+        return awaited;
+    }
+
+    @Override
+    boolean isBlind() {
+        return true;
+    }
+
+    @Override
+    void expire() {
+        failUnknown(context.timeIsOver());
+    }
+}

@@ -1,0 +1,140 @@
+package io.kvmesh.coordinator;
+
+import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.protocol.Arbiter.Claim;
+import io.kvmesh.protocol.CasMachine;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A write at a majority level on a mesh. It waits in the {@link KeyQueue} of its key until a {@link Batch} takes it.
+ * The fields that change are guarded by that queue.
+ *
+ * @param <R> what the caller learns
+ */
+final class QueuedCall<R> extends UpdateOperation<R> {
+    final CasMachine.Mode mode;
+
+    /** For a repair, a cell that the replicas may lack. */
+    final @Nullable Cell candidate;
+
+    /** For a repair that has succeeded, the cell that a quorum has. */
+    volatile @Nullable Cell chosen;
+
+    /** Null until the call is in a queue. */
+    volatile @Nullable KeyQueue queue;
+
+    /** When the function began its present run; 0 while it waits for a thread. Written by that thread. */
+    volatile long runningSinceNanos;
+
+    /** When the call may go ahead of a slow function; 0 until it has met one. */
+    long bypassNanos;
+
+    /** Whether its update was handed to a thread, and has not returned. */
+    boolean isRunning;
+
+    /** Whether a proposal of the present batch contains its write. */
+    boolean wrote;
+
+    /** Whether an earlier batch may have left its write on a minority, where a read at ONE can see it. */
+    boolean wroteEarlier;
+
+    /** Whether the queue has decided how the call ends. */
+    boolean isOver;
+
+    int runs;
+    int slowRuns;
+
+    private QueuedCall(
+            CoordinatorContext context,
+            MapDescriptor map,
+            Key key,
+            ConsistencyLevel level,
+            CasMachine.Mode mode,
+            @Nullable Cell candidate,
+            Update<R> update,
+            Where where,
+            long deadlineNanos) {
+        super(context, map, key, level, update, where, deadlineNanos);
+        this.mode = mode;
+        this.candidate = candidate;
+    }
+
+    static QueuedCall<Void> blind(
+            CoordinatorContext context,
+            MapDescriptor map,
+            Key key,
+            ConsistencyLevel level,
+            Step<Void> write,
+            long deadlineNanos) {
+        return new QueuedCall<>(
+                context, map, key, level, CasMachine.Mode.BLIND, null, cell -> write, Where.INLINE, deadlineNanos);
+    }
+
+    static <R> QueuedCall<R> conditional(
+            CoordinatorContext context,
+            MapDescriptor map,
+            Key key,
+            ConsistencyLevel level,
+            Update<R> update,
+            Where where,
+            long deadlineNanos) {
+        return new QueuedCall<>(
+                context, map, key, level, CasMachine.Mode.CONDITIONAL, null, update, where, deadlineNanos);
+    }
+
+    /** A call that has the replicas agree on the key and changes nothing. It waits for no function. */
+    static <R> QueuedCall<R> repair(
+            CoordinatorContext context,
+            MapDescriptor map,
+            Key key,
+            ConsistencyLevel level,
+            @Nullable Cell candidate,
+            Update<R> read,
+            long deadlineNanos) {
+        return new QueuedCall<>(
+                context, map, key, level, CasMachine.Mode.REPAIR, candidate, read, Where.INLINE, deadlineNanos);
+    }
+
+    @Override
+    boolean isBlind() {
+        return mode == CasMachine.Mode.BLIND;
+    }
+
+    /** What the call wants the turn for. A repair gives blind writes of other members no reason to wait. */
+    Claim claim() {
+        return mode == CasMachine.Mode.CONDITIONAL ? Claim.CONDITIONAL : Claim.BLIND;
+    }
+
+    /** Whether the call takes no further part in anything. */
+    boolean isGone() {
+        return isOver || isDone();
+    }
+
+    /** Whether it can share rounds with another call. An atomic map has another context, and so another quorum. */
+    @SuppressWarnings("ReferenceEquality")
+    boolean mayJoin(QueuedCall<?> first) {
+        return mode != CasMachine.Mode.REPAIR
+                && first.mode != CasMachine.Mode.REPAIR
+                && level == first.level
+                && context == first.context;
+    }
+
+    @Override
+    void expire() {
+        Objects.requireNonNull(queue).onDeadline(this);
+    }
+
+    @Override
+    void ended() {
+        super.ended();
+        KeyQueue in = queue;
+        // A stale false only costs an event. The queue sets the flag before it ends a call.
+        if (in != null && !isOver) {
+            in.onCallerGone(this);
+        }
+    }
+}

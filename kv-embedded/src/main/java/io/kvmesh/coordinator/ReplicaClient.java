@@ -1,0 +1,396 @@
+package io.kvmesh.coordinator;
+
+import io.kvmesh.api.KvException;
+import io.kvmesh.api.OverloadedException;
+import io.kvmesh.api.StoreReadOnlyException;
+import io.kvmesh.codec.ByteReader;
+import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.hint.MissedWrite;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.KeyOfMap;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.Version;
+import io.kvmesh.protocol.AppliedTable;
+import io.kvmesh.protocol.Quorum;
+import io.kvmesh.protocol.Reply;
+import io.kvmesh.protocol.Request;
+import io.kvmesh.replica.KeyMessages;
+import io.kvmesh.replica.KeyReply;
+import io.kvmesh.replica.KeyRequest;
+import io.kvmesh.replica.KeyService;
+import io.kvmesh.replica.PeerCall;
+import io.kvmesh.replica.Refusal;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
+import io.kvmesh.replica.ReplicaService;
+import io.kvmesh.replica.Responder;
+import io.kvmesh.replica.RingFence;
+import io.kvmesh.replica.WriteKind;
+import io.kvmesh.transport.Messenger;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Carries the requests of one exchange to replicas, and their replies back. A request to this member is a direct call
+ * without encoding, and its reply comes the same way as any other. Safe for any thread; it calls nothing under its lock
+ * but the messenger's registration.
+ */
+final class ReplicaClient implements FailureLog.Asker, Responder, MissedWrite.Write {
+    /** The driver of the exchange. */
+    interface Listener {
+        void onReply(ReplicaClient exchange, NodeId from, KeyReply reply);
+
+        void onTick(long nowNanos);
+
+        /** What is to ride on a request for the arbiter. */
+        default KeyRequest.@Nullable TurnTag turnFor(Request request) {
+            return null;
+        }
+
+        default boolean wantsLease() {
+            return false;
+        }
+    }
+
+    final int number;
+    final FailureLog failures = new FailureLog();
+
+    /** The replicas that have a request and have not answered it. Guarded by the driver, as is the next. */
+    long open;
+
+    /** Whether the driver has ended the exchange. */
+    boolean ended;
+
+    private final CoordinatorContext context;
+    private final MapDescriptor map;
+    private final KeyOfMap key;
+    private final ReplicaPlan plan;
+    private final Ballot ballot;
+    private final long deadlineNanos;
+    private final Listener listener;
+
+    /** Null while no other member is asked and no ticks are needed. */
+    private volatile @Nullable PeerCall call;
+
+    /** Null unless the exchange writes a new cell. */
+    private volatile @Nullable MissedWrite missed;
+
+    /** Null unless that cell goes to a data centre with several replicas. */
+    private volatile @Nullable ForwardedWrite forwarded;
+
+    private volatile boolean chosen;
+    private volatile boolean timestampRejected;
+    private volatile boolean timestampTaken;
+
+    // For error messages. Threads that race may lose a count.
+    private int acknowledged;
+    private int keptByOthers;
+
+    ReplicaClient(
+            int number,
+            CoordinatorContext context,
+            MapDescriptor map,
+            KeyOfMap key,
+            ReplicaPlan plan,
+            Ballot ballot,
+            long deadlineNanos,
+            Listener listener) {
+        this.number = number;
+        this.context = context;
+        this.map = map;
+        this.key = key;
+        this.plan = plan;
+        this.ballot = ballot;
+        this.deadlineNanos = deadlineNanos;
+        this.listener = listener;
+    }
+
+    Quorum quorum() {
+        return plan.quorum();
+    }
+
+    /** Sends a request. Each receiver causes one reply, possibly before this method returns. */
+    void send(List<NodeId> to, Request request, KeyService.DiskAccess disk) {
+        boolean isNewCell = false;
+        Request sent = request;
+        if (request instanceof Request.Accept accept) {
+            isNewCell = accept.kind() == Request.Kind.BLIND || accept.kind() == Request.Kind.PROPOSAL;
+            if (isNewCell) {
+                missed(accept.cell());
+            } else if (accept.table() == null) {
+                sent = new Request.Accept(
+                        accept.kind(), accept.cell(), tableFor(accept.cell().version()));
+            }
+        }
+        boolean byClock = ballot.isByClock() && (isNewCell || request instanceof Request.Prepare);
+        // A quorum has promised the ballot of a proposal, so no clock is asked about it again.
+        byClock &= !(request instanceof Request.Accept accept && accept.kind() == Request.Kind.PROPOSAL);
+        KeyRequest full = new KeyRequest(
+                context.self(), plan.epoch(), key, sent, byClock, listener.wantsLease(), listener.turnFor(request));
+        boolean local = to.contains(context.self());
+        if (to.size() > (local ? 1 : 0)) {
+            sendToOthers(to, full, isNewCell);
+        }
+        if (local) {
+            context.keyService().serve(full, false, disk, this);
+        }
+    }
+
+    /** A member of protocol version 5 gives even timestamps to proposals too, which then stand for a lost table. */
+    private @Nullable AppliedTable tableFor(Version version) {
+        if (!version.isPlain()) {
+            return context.replica().tableOf(key, version);
+        }
+        return context.knowsTables(version.origin()) ? null : AppliedTable.lost(version);
+    }
+
+    private void sendToOthers(List<NodeId> to, KeyRequest request, boolean isNewCell) {
+        List<NodeId> direct = to;
+        PeerCall peers;
+        try {
+            peers = call();
+        } catch (OverloadedException e) {
+            to.stream()
+                    .filter(replica -> !replica.equals(context.self()))
+                    .forEach(replica -> onNone(replica, Refusal.OVERLOADED, String.valueOf(e.getMessage())));
+            return;
+        }
+        List<List<NodeId>> far = isNewCell ? plan.farTargets() : List.of();
+        if (!far.isEmpty()) {
+            ForwardedWrite forwarding = new ForwardedWrite(context, peers, map, request, this::onResent);
+            forwarded = forwarding;
+            forwarding.sendTo(far);
+            direct = new ArrayList<>(to);
+            far.forEach(direct::removeAll);
+        }
+        ByteWriter bytes = null;
+        KeyMessages.Form encoded = null;
+        for (int i = 0; i < direct.size(); i++) {
+            NodeId replica = direct.get(i);
+            if (replica.equals(context.self())) {
+                continue;
+            }
+            KeyMessages.Form form = context.formFor(replica);
+            if (bytes == null || form != encoded) {
+                encoded = form;
+                bytes = peers.newRequest(KeyMessages.verbOf(request.request()), KeyMessages.requestBytes(request));
+                KeyMessages.putRequest(bytes, map, request, form);
+            }
+            peers.ask(replica, bytes);
+        }
+    }
+
+    private synchronized PeerCall call() {
+        PeerCall begun = call;
+        if (begun == null) {
+            begun = context.newCall(map, deadlineNanos, this);
+            begun.begin();
+            call = begun;
+        }
+        return begun;
+    }
+
+    /**
+     * Makes sure that ticks come until {@link #end}.
+     *
+     * @throws OverloadedException if this member has too many operations under way
+     */
+    void requireTicks() {
+        call();
+    }
+
+    boolean hasAskedOthers() {
+        return call != null;
+    }
+
+    /** No further reply or tick is needed. */
+    void end() {
+        PeerCall begun = takeCall();
+        if (begun != null) {
+            begun.end();
+        }
+    }
+
+    private synchronized @Nullable PeerCall takeCall() {
+        PeerCall begun = call;
+        call = null;
+        return begun;
+    }
+
+    @Override
+    public void onAnswer(NodeId from, ReplyStatus status, ByteReader payload) {
+        KeyReply reply = KeyMessages.readReply(status, payload);
+        onTimestampTaken();
+        deliver(from, reply);
+    }
+
+    @Override
+    public void onReply(KeyReply reply) {
+        deliver(context.self(), reply);
+    }
+
+    private void deliver(NodeId from, KeyReply reply) {
+        ForwardedWrite forwarding = forwarded;
+        if (forwarding != null) {
+            forwarding.onAnswered(from);
+        }
+        acknowledged += reply.reply().equals(Reply.Voted.ACCEPTED) ? 1 : 0;
+        listener.onReply(this, from, reply);
+    }
+
+    @Override
+    public void onNotAdmitted(RingFence.Verdict verdict) {
+        onNone(context.self(), verdict.refusal(), context.replica().fence().describe(plan.epoch()));
+    }
+
+    @Override
+    public void onFailed(KvException reason) {
+        if (reason instanceof StoreReadOnlyException) {
+            failures.noteFailedDisk(context.self());
+        }
+        onNone(context.self(), ReplicaService.refusalOf(reason), String.valueOf(reason.getMessage()));
+    }
+
+    @Override
+    public void onFailure(NodeId from, Messenger.ReplyHandler.Failure failure) {
+        ForwardedWrite forwarding = forwarded;
+        if (forwarding != null) {
+            forwarding.onUnreachable(from);
+        }
+        FailureLog.Asker.super.onFailure(from, failure);
+    }
+
+    @Override
+    public void onNone(NodeId from, @Nullable Refusal refusal, String text) {
+        failures.add(from, refusal, text);
+        if (refusal == Refusal.CLOCK_AHEAD) {
+            timestampRejected = true;
+        }
+        deliver(from, KeyReply.of(failureOf(refusal), null));
+        MissedWrite hints = missed;
+        if (hints != null) {
+            hints.onMissed(from, refusal);
+        }
+    }
+
+    private static Reply.Failure failureOf(@Nullable Refusal refusal) {
+        if (refusal == null) {
+            return Reply.Failure.NOT_SERVED;
+        }
+        return switch (refusal) {
+            case FAILED -> Reply.Failure.INDETERMINATE;
+            case CLOCK_AHEAD -> Reply.Failure.CLOCK_AHEAD;
+            case RING_STALE -> Reply.Failure.RING_STALE;
+            case RING_BEHIND -> Reply.Failure.RING_BEHIND;
+            default -> Reply.Failure.NOT_SERVED;
+        };
+    }
+
+    private void onResent(NodeId replica) {
+        listener.onReply(this, replica, KeyReply.of(Reply.Notice.RESENT, null));
+    }
+
+    @Override
+    public void onTick(long nowNanos) {
+        ForwardedWrite forwarding = forwarded;
+        if (forwarding != null) {
+            forwarding.onTick(nowNanos);
+        }
+        listener.onTick(nowNanos);
+    }
+
+    /** A member that serves a request has found its timestamp acceptable, which confirms this member's clock. */
+    private void onTimestampTaken() {
+        if (!timestampTaken && ballot.isByClock()) {
+            timestampTaken = true;
+            context.stamps().accepted(ballot.clockOffsetMicros());
+        }
+    }
+
+    @Override
+    public boolean isStampDoubted() {
+        return timestampRejected && !timestampTaken;
+    }
+
+    private MissedWrite missed(Cell cell) {
+        MissedWrite known = missed;
+        return known != null ? known : newMissed(cell);
+    }
+
+    private synchronized MissedWrite newMissed(Cell cell) {
+        MissedWrite known = missed;
+        if (known == null) {
+            known = new MissedWrite(
+                    context.handoff(),
+                    plan.standIns(),
+                    plan.targets(),
+                    map,
+                    key.key(),
+                    cell,
+                    context.operationTimeoutNanos(),
+                    this);
+            missed = known;
+        }
+        return known;
+    }
+
+    /** See {@link io.kvmesh.protocol.WriteEffects#storeHints}. */
+    void storeHints(boolean isChosen) {
+        chosen = isChosen;
+        Objects.requireNonNull(missed).onStored();
+    }
+
+    /** See {@link io.kvmesh.protocol.WriteEffects#askFallbacks}. */
+    void askFallbacks(Cell cell, List<NodeId> silent) {
+        MissedWrite hints = missed(cell);
+        hints.makeDue();
+        silent.forEach(replica -> hints.onMissed(replica, null));
+    }
+
+    /** Whether a hint of the cell may be stored somewhere. */
+    boolean mayBeKept() {
+        MissedWrite hints = missed;
+        return hints != null && hints.mayBeKept();
+    }
+
+    @Override
+    public WriteKind kindOfHints() {
+        if (chosen) {
+            return WriteKind.DECIDED;
+        }
+        return timestampTaken || !ballot.isByClock() ? WriteKind.LATE : WriteKind.PLAIN;
+    }
+
+    @Override
+    public void onStandIn(NodeId replica, NodeId holder) {
+        boolean isLocal = holder.equals(context.self());
+        if (!isLocal) {
+            onTimestampTaken();
+        }
+        keptByOthers++;
+        Reply notice = isLocal ? Reply.Notice.KEPT_BY_COORDINATOR : Reply.Notice.KEPT_BY_FALLBACK;
+        listener.onReply(this, replica, KeyReply.of(notice, null));
+    }
+
+    @Override
+    public void onNoStandIn(NodeId replica, @Nullable Refusal refusal, String reason) {
+        if (!plan.targets().contains(replica)) {
+            failures.add(replica, refusal, "no member keeps the write for it: " + reason);
+        }
+        if (refusal == Refusal.CLOCK_AHEAD) {
+            timestampRejected = true;
+        }
+        Reply notice = refusal == Refusal.CLOCK_AHEAD ? Reply.Notice.FALLBACK_CLOCK_AHEAD : Reply.Notice.NO_FALLBACK;
+        listener.onReply(this, replica, KeyReply.of(notice, null));
+    }
+
+    /** How far a write has come, to be appended to a sentence; empty for other requests. */
+    String describeVotes() {
+        return missed == null
+                ? ""
+                : "; acknowledged by " + acknowledged
+                        + (keptByOthers == 0 ? "" : ", kept by others for " + keptByOthers);
+    }
+}

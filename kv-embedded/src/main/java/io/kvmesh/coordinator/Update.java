@@ -1,0 +1,22 @@
+package io.kvmesh.coordinator;
+
+import io.kvmesh.model.Cell;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * What a call makes of the cell of its key. It may be applied several times, and one of the results takes effect.
+ *
+ * @param <R> what the caller learns
+ */
+@FunctionalInterface
+public interface Update<R> {
+    /** @param cell null if the key has none; it may be a tombstone, or expired */
+    Step<R> apply(@Nullable Cell cell);
+
+    /**
+     * An update that runs a function of the application. It may take any time, and its result depends only on the
+     * living value of the cell, so it is not applied again while that value is unchanged.
+     */
+    @FunctionalInterface
+    interface OfApplication<R> extends Update<R> {}
+}

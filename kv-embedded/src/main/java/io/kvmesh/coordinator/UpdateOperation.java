@@ -1,0 +1,195 @@
+package io.kvmesh.coordinator;
+
+import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.Version;
+import io.kvmesh.runtime.Lane;
+import io.kvmesh.runtime.Signal;
+import java.util.Arrays;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * An operation that applies an {@link Update}. It runs the update in the right thread, and keeps its result for as long
+ * as the input is the same. Safe for any thread.
+ *
+ * @param <R> what the caller learns
+ */
+abstract class UpdateOperation<R> extends KeyOperation<R> {
+    /** A call fails when so many runs of its function were slow: other writers are faster than it can be computed. */
+    static final int SLOW_RUNS_MAX = 16;
+
+    /** How many calls may wait for one key. */
+    static final int WAITING_MAX = 65_536;
+
+    static final String QUEUE_IS_FULL = WAITING_MAX + " calls wait for this key";
+
+    /** Where an update runs. */
+    enum Where {
+        /** In the thread that calls {@link #await}. */
+        CALLER,
+        /** In a thread of the store. A function of the application never gets one that serves replicas. */
+        STORE,
+        /** At once, also under a lock: it takes no time, and calls nothing. */
+        INLINE
+    }
+
+    final Where where;
+
+    /** Whether a function of the application has made this call. */
+    final boolean isNested;
+
+    private final Update<R> update;
+    private volatile @Nullable Computed<R> computed;
+
+    /** What the caller's thread is to do next, and what it waits on. Both are guarded by the monitor. */
+    private @Nullable Runnable task;
+
+    private @Nullable Signal wakeUp;
+
+    /** @param input the cell that the update saw; null if it saw no living value */
+    private record Computed<R>(@Nullable Cell input, Version version, Step<R> step) {}
+
+    UpdateOperation(
+            CoordinatorContext context,
+            MapDescriptor map,
+            Key key,
+            ConsistencyLevel level,
+            Update<R> update,
+            Where where,
+            long deadlineNanos) {
+        super(context, map, key, level, deadlineNanos);
+        this.update = update;
+        this.where = where;
+        this.isNested = context.functionScope().isInside();
+    }
+
+    /** Whether the update runs a function of the application. */
+    final boolean hasFunction() {
+        return update instanceof Update.OfApplication;
+    }
+
+    /**
+     * Whether the call goes ahead of a slow function once it has waited for {@link #bypassDelayNanos}. A call that a
+     * function makes always does, or two functions that write each other's keys would wait for ever.
+     *
+     * @param isExclusive whether a write has gone ahead of that function before
+     */
+    final boolean mayBypass(boolean isExclusive) {
+        return isNested || (!hasFunction() && !isExclusive);
+    }
+
+    /** Partly random, so that of two functions that wait for each other one goes first. */
+    final long bypassDelayNanos() {
+        long quarterNanos = context.operationTimeoutNanos() / 4;
+        return 2 * quarterNanos + (isNested ? context.random().nextLong(quarterNanos + 1) : 0);
+    }
+
+    /** The result of the latest run, if it holds for this cell too; else null. */
+    final @Nullable Step<R> computedFor(@Nullable Cell cell) {
+        Computed<R> last = computed;
+        if (last == null || (!hasFunction() && !last.version().equals(Version.of(cell)))) {
+            return null;
+        }
+        Cell living = context.living(cell);
+        boolean isSame = last.input() == null || living == null
+                ? last.input() == null && living == null
+                : Arrays.equals(last.input().value(), living.value());
+        return isSame ? last.step() : null;
+    }
+
+    /**
+     * Runs the update in this thread. An exception of it is a result like any other, which the caller gets when its
+     * input is known to have been the key's value. An error ends the operation at once.
+     */
+    final Step<R> compute(@Nullable Cell cell) {
+        if (where == Where.INLINE) {
+            return update.apply(cell);
+        }
+        Cell input = context.living(cell);
+        Step<R> step;
+        try {
+            step = hasFunction() ? context.functionScope().run(update, cell) : update.apply(cell);
+        } catch (Exception e) {
+            step = Step.throwing(e);
+        } catch (Error e) {
+            throwToCaller(e);
+            throw e;
+        }
+        computed = new Computed<>(input, Version.of(cell), step);
+        return step;
+    }
+
+    /** Ends the operation with a step that took effect. */
+    final void finish(Step<R> step, @Nullable Version version) {
+        written = version;
+        if (step.thrown() != null) {
+            throwToCaller(step.thrown());
+        } else {
+            succeed(step.result());
+        }
+    }
+
+    /** Runs a task in the thread that {@link #where} names. The task is dropped if the caller has stopped waiting. */
+    final void dispatch(Runnable work) {
+        if (where != Where.CALLER) {
+            if (!offer(work)) {
+                context.scheduler().schedule(lane(), 0, work);
+            }
+            return;
+        }
+        Signal waiting = setTask(work);
+        if (waiting != null) {
+            waiting.fire();
+        }
+    }
+
+    /** Hands a task to a thread of the store, unless too many wait for one. */
+    final boolean offer(Runnable work) {
+        return context.scheduler().offer(lane(), work);
+    }
+
+    private Lane lane() {
+        return hasFunction() ? Lane.CALLBACK : Lane.READ;
+    }
+
+    private synchronized @Nullable Signal setTask(@Nullable Runnable work) {
+        task = work;
+        return wakeUp;
+    }
+
+    @Override
+    final boolean awaitResult() throws InterruptedException {
+        if (where != Where.CALLER || isDone()) {
+            return super.awaitResult();
+        }
+        while (true) {
+            Signal next = new Signal();
+            Runnable work = takeTask(next);
+            // After the signal is in place, so that no end is missed.
+            if (isDone()) {
+                return true;
+            } else if (work != null) {
+                work.run();
+            } else if (!context.blocking().await(next, deadlineNanos)) {
+                return false;
+            }
+        }
+    }
+
+    private synchronized @Nullable Runnable takeTask(Signal next) {
+        Runnable work = task;
+        task = null;
+        wakeUp = next;
+        return work;
+    }
+
+    @Override
+    void ended() {
+        Signal waiting = where == Where.CALLER ? setTask(null) : null;
+        if (waiting != null) {
+            waiting.fire();
+        }
+    }
+}

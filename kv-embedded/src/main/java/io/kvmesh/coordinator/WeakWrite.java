@@ -1,0 +1,73 @@
+package io.kvmesh.coordinator;
+
+import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.Version;
+import io.kvmesh.replica.KeyService;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A blind write that needs less than a majority, or counts fallback members. It waits for no other call of its key.
+ * Safe for any thread.
+ */
+final class WeakWrite extends KeyOperation<Void> implements WriteDriver.Client {
+    private final Step<Void> write;
+    private final WriteDriver driver;
+
+    WeakWrite(
+            CoordinatorContext context,
+            MapDescriptor map,
+            Key key,
+            Step<Void> write,
+            ConsistencyLevel level,
+            boolean sloppy,
+            long deadlineNanos) {
+        super(context, map, key, level, deadlineNanos);
+        this.write = write;
+        this.driver = WriteDriver.ofBlindWrite(this, write, sloppy, deadlineNanos, this);
+    }
+
+    void start() {
+        driver.start(KeyService.DiskAccess.FORBIDDEN);
+    }
+
+    @Override
+    boolean isBlind() {
+        return true;
+    }
+
+    /** The level can become a majority when the ring shrinks, and then the write may escalate. */
+    @Override
+    public void evaluate(@Nullable Cell base, Version ballot, boolean inDoubt) {
+        driver.onEvaluated(write.cell(ballot, context.stamps().nowMicros()));
+    }
+
+    @Override
+    public void onApplied(Version applied, @Nullable Cell chosen) {
+        written = applied;
+        succeed(null);
+    }
+
+    @Override
+    public void onFailed(Failure failure) {
+        fail(failure, true);
+    }
+
+    @Override
+    void expire() {
+        driver.expire();
+        if (!isDone()) {
+            failUnknown(context.timeIsOver());
+        }
+    }
+
+    /** After the caller was told of a failure, another timestamp could hide what it writes next. */
+    @Override
+    void ended() {
+        if (failureNow() != null) {
+            driver.abandon();
+        }
+    }
+}

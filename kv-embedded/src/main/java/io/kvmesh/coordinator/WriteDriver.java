@@ -1,0 +1,257 @@
+package io.kvmesh.coordinator;
+
+import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.hint.HintedHandoff;
+import io.kvmesh.hint.StandIns;
+import io.kvmesh.membership.ClusterView;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.KeyOfMap;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.Version;
+import io.kvmesh.protocol.Arbiter.Claim;
+import io.kvmesh.protocol.CasMachine;
+import io.kvmesh.protocol.Machine;
+import io.kvmesh.protocol.Reply;
+import io.kvmesh.protocol.Request;
+import io.kvmesh.protocol.Round;
+import io.kvmesh.protocol.WriteEffects;
+import io.kvmesh.protocol.WriteMachine;
+import io.kvmesh.replica.KeyReply;
+import io.kvmesh.replica.KeyRequest;
+import io.kvmesh.replica.KeyService;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/** Drives a {@link WriteMachine} or a {@link CasMachine}, and the second one after the first if that escalates. */
+final class WriteDriver extends Driver implements WriteEffects {
+    /** A prepare asks further replicas no sooner than this: each of them sends the whole cell. */
+    private static final long HURRY_NANOS_MIN = TimeUnit.MILLISECONDS.toNanos(10);
+
+    /** The calls for which the driver works. Its methods are called outside the driver's lock. */
+    interface Client {
+        /** See {@link WriteEffects#complete}. */
+        void onApplied(Version applied, @Nullable Cell chosen);
+
+        void onFailed(Failure failure);
+
+        /**
+         * Runs the calls on a cell, and answers with {@link #onEvaluated} or {@link #abandon}.
+         *
+         * @param inDoubt see {@link CasMachine#isInDoubt}
+         */
+        void evaluate(@Nullable Cell base, Version ballot, boolean inDoubt);
+
+        /** The replica that is to be among the first to get a prepare; null if there is none. */
+        default @Nullable NodeId arbiter(ReplicaPlan plan) {
+            return null;
+        }
+
+        default KeyRequest.@Nullable TurnTag turnFor(Request request) {
+            return null;
+        }
+
+        /** See {@link KeyReply#turn}. */
+        default void onTurn(NodeId from, Reply reply, Claim turn) {}
+
+        default void onTick(long nowNanos) {}
+    }
+
+    private final ConsistencyLevel level;
+    private final boolean sloppy;
+    private final Client client;
+
+    /** The greatest timestamp that this member gave before the calls began. */
+    private final long givenBeforeMicros;
+
+    /** Written under the lock. */
+    private volatile Machine machine;
+
+    private WriteDriver(
+            CoordinatorContext context,
+            MapDescriptor map,
+            KeyOfMap key,
+            ConsistencyLevel level,
+            boolean sloppy,
+            long deadlineNanos,
+            Client client,
+            Function<WriteEffects, Machine> newMachine) {
+        super(context, map, key, deadlineNanos);
+        this.level = level;
+        this.sloppy = sloppy;
+        this.client = client;
+        this.givenBeforeMicros = context.stamps().latestGivenMicros();
+        this.machine = newMachine.apply(this);
+    }
+
+    /** @param sloppy whether fallback members count in the place of replicas */
+    static WriteDriver ofBlindWrite(
+            KeyOperation<?> call, Step<?> write, boolean sloppy, long deadlineNanos, Client client) {
+        CoordinatorContext context = call.context;
+        Function<Version, Cell> cellOf =
+                version -> write.cell(version, context.stamps().nowMicros());
+        return new WriteDriver(
+                context,
+                call.map,
+                call.key,
+                call.level,
+                sloppy,
+                deadlineNanos,
+                client,
+                effects -> new WriteMachine(cellOf, context.syncsWrites(), effects));
+    }
+
+    static WriteDriver ofCas(
+            KeyOperation<?> call, Function<WriteEffects, Machine> newMachine, long deadlineNanos, Client client) {
+        return new WriteDriver(call.context, call.map, call.key, call.level, false, deadlineNanos, client, newMachine);
+    }
+
+    /** Begins the first round. */
+    void start(KeyService.DiskAccess disk) {
+        beginRound(machine instanceof CasMachine cas ? cas.above() : Version.NONE, disk);
+    }
+
+    @Override
+    Machine machine() {
+        return machine;
+    }
+
+    @Override
+    ReplicaPlan newPlan() {
+        return plan(context, key.key(), level, sloppy && machine instanceof WriteMachine);
+    }
+
+    /** The replicas of a write that begins now. */
+    static ReplicaPlan plan(CoordinatorContext context, Key key, ConsistencyLevel level, boolean sloppy) {
+        ClusterView view = context.view().get();
+        HintedHandoff handoff = context.handoff();
+        StandIns fallbacks = handoff != null && sloppy ? handoff.standIns(view, key.partition(), level) : StandIns.NONE;
+        return ReplicaPlan.ofWrite(view, key.partition(), level, fallbacks);
+    }
+
+    @Override
+    Ballot newBallot(Version newerThan) {
+        return Ballot.next(
+                context, key.map(), key.key(), machine instanceof WriteMachine, newerThan, givenBeforeMicros);
+    }
+
+    @Override
+    Round newRound(ReplicaPlan plan, Ballot ballot) {
+        boolean isTrusted = ballot.isTrusted(context.stamps());
+        if (machine instanceof WriteMachine) {
+            long hurryNanos = deadlineNanos - context.operationTimeoutNanos() / 2;
+            return new Round(context.self(), plan.quorum(), plan.targets(), ballot.version(), isTrusted, hurryNanos);
+        }
+        List<NodeId> order = context.nearFirst(plan);
+        NodeId arbiter = client.arbiter(plan);
+        if (arbiter != null && !arbiter.equals(context.self()) && order.remove(arbiter)) {
+            order.add(plan.targets().contains(context.self()) ? 1 : 0, arbiter);
+        }
+        long hurryNanos = context.clock().monotonicNanos()
+                + Math.max(HURRY_NANOS_MIN, context.speculativeDelay().nanos());
+        return new Round(context.self(), plan.quorum(), order, ballot.version(), isTrusted, hurryNanos);
+    }
+
+    @Override
+    public KeyRequest.@Nullable TurnTag turnFor(Request request) {
+        return client.turnFor(request);
+    }
+
+    @Override
+    public void onReply(ReplicaClient exchange, NodeId from, KeyReply reply) {
+        if (reply.turn() != null) {
+            client.onTurn(from, reply.reply(), reply.turn());
+        }
+        boolean isHiddenHarmlessly = reply.reply() instanceof Reply.Voted voted
+                && voted.vote() == Reply.Vote.SUPERSEDED
+                && !exchange.quorum().isMajority()
+                && beganLaterHere(voted.greatest());
+        super.onReply(exchange, from, isHiddenHarmlessly ? KeyReply.ACCEPTED : reply);
+    }
+
+    /**
+     * Whether a version is that of a blind write which began on this member after this one. Below a majority level such
+     * a write may hide this one. At a majority it may fail, while this one is older than the chosen cell.
+     */
+    private boolean beganLaterHere(Version newer) {
+        return newer.isPlain()
+                && newer.origin().equals(context.self())
+                && newer.timestampMicros() > givenBeforeMicros
+                && newer.timestampMicros() <= context.stamps().latestGivenMicros();
+    }
+
+    @Override
+    public void onTick(long nowNanos) {
+        super.onTick(nowNanos);
+        client.onTick(nowNanos);
+    }
+
+    @Override
+    public void storeHints(int exchange, boolean chosen) {
+        ReplicaClient replicas = exchange(exchange);
+        later(() -> replicas.storeHints(chosen));
+    }
+
+    @Override
+    public void askFallbacks(int exchange, Cell cell, List<NodeId> silent) {
+        ReplicaClient replicas = exchange(exchange);
+        later(() -> replicas.askFallbacks(cell, silent));
+    }
+
+    @Override
+    public void escalate() {
+        CasMachine next = ((WriteMachine) machine).escalated();
+        machine = next;
+        nextRound(Machine.Retry.NOW, next.above());
+    }
+
+    @Override
+    public void evaluate(@Nullable Cell base, Version ballot) {
+        boolean inDoubt = ((CasMachine) machine).isInDoubt();
+        later(() -> client.evaluate(base, ballot, inDoubt));
+    }
+
+    /** See {@link CasMachine#onEvaluated}. */
+    void onEvaluated(@Nullable Cell next) {
+        feed(() -> ((CasMachine) machine).onEvaluated(next));
+    }
+
+    /** See {@link CasMachine#onStalled}. */
+    void onStalled() {
+        feed(() -> {
+            if (machine instanceof CasMachine cas) {
+                cas.onStalled();
+            } else {
+                ((WriteMachine) machine).onStalled();
+            }
+        });
+    }
+
+    /** Stops the machine, and tells the client nothing. */
+    void abandon() {
+        feed(() -> machine.stop());
+    }
+
+    @Override
+    public void complete(Version applied, @Nullable Cell chosen) {
+        later(() -> client.onApplied(applied, chosen));
+    }
+
+    @Override
+    public void completeUnknown(String reason) {
+        report(Failure.Kind.OTHER, reason, (verb, what) -> overloaded(what, reason));
+    }
+
+    @Override
+    boolean mayHaveApplied() {
+        return machine instanceof CasMachine cas ? cas.mayHaveApplied() : ((WriteMachine) machine).mayHaveApplied();
+    }
+
+    @Override
+    void onFailure(Failure failure) {
+        client.onFailed(failure);
+    }
+}

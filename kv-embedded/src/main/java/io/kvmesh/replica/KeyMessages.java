@@ -1,0 +1,377 @@
+package io.kvmesh.replica;
+
+import io.kvmesh.codec.ByteReader;
+import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.codec.MalformedBytesException;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.KeyOfMap;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.RingEpoch;
+import io.kvmesh.model.Version;
+import io.kvmesh.protocol.AppliedTable;
+import io.kvmesh.protocol.Arbiter.Claim;
+import io.kvmesh.protocol.Reply;
+import io.kvmesh.protocol.Request;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
+import io.kvmesh.transport.Verb;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The bytes of {@link KeyRequest} and {@link KeyReply}, as docs/formats/replica.md states them. Stateless.
+ *
+ * <p>A request has the form of protocol version 5 or 6, and its reply has the same. Version 5 knows no tables and no
+ * turns. What it leaves out is filled in here with the safe assumption: a table is lost, and a rejection is unsure.
+ */
+public final class KeyMessages {
+    /** The protocol version that brought tables and turns. */
+    public static final int TABLES_VERSION = 6;
+
+    private static final int READ_LEASE_FLAG = 1;
+    private static final int READ_TABLE_FLAG = 2;
+    private static final int BALLOT_ABOVE_FLAG = 1;
+    private static final int BALLOT_TABLE_FLAG = 2;
+
+    /** The code of an accept with a table is this plus that of the {@link WriteKind}. */
+    private static final int ACCEPT_CODES = 5;
+
+    private static final int NO_CLAIM = 0xFF;
+    private static final int TURN_BYTES = 1 + 8 + 8;
+    private static final int VERSION_BYTES = ReplicaMessages.VERSION_BYTES;
+
+    // The position of a constant in these lists is its code.
+    private static final List<Claim> CLAIMS =
+            List.of(Claim.NONE, Claim.BLIND, Claim.CONDITIONAL, Claim.SLOW, Claim.EXCLUSIVE);
+    private static final List<Reply.Vote> VOTES =
+            List.of(Reply.Vote.ACCEPTED, Reply.Vote.SUPERSEDED, Reply.Vote.PREEMPTED, Reply.Vote.UNSURE);
+    private static final List<WriteKind> WRITE_KINDS =
+            List.of(WriteKind.PLAIN, WriteKind.PLAIN_ABOVE, WriteKind.COMPUTED, WriteKind.LATE, WriteKind.DECIDED);
+
+    private KeyMessages() {}
+
+    /** The form of a request and its reply. */
+    public enum Form {
+        VERSION_5,
+        VERSION_6
+    }
+
+    /** A request as it arrived. */
+    record Received(KeyRequest request, Form form) {}
+
+    public static Verb verbOf(Request request) {
+        if (request instanceof Request.Read read) {
+            return read.withValue() ? Verb.REPLICA_READ : Verb.REPLICA_READ_VERSION;
+        }
+        return request instanceof Request.Prepare ? Verb.PROMISE : Verb.REPLICA_WRITE;
+    }
+
+    /** The most room that {@link #putRequest} needs. */
+    public static int requestBytes(KeyRequest request) {
+        int head = ReplicaMessages.headBytes(request.key().key());
+        if (request.request() instanceof Request.Accept accept) {
+            return head + ReplicaMessages.writeBytes(accept.cell()) + tableBytes(accept.table()) + TURN_BYTES;
+        }
+        return head + (request.request() instanceof Request.Read ? 1 : 2 * VERSION_BYTES + 1 + TURN_BYTES);
+    }
+
+    public static void putRequest(ByteWriter to, MapDescriptor map, KeyRequest request, Form form) {
+        boolean tables = form == Form.VERSION_6;
+        ReplicaMessages.putHead(to, request.epoch(), map, request.key().key());
+        if (request.request() instanceof Request.Accept accept) {
+            WriteKind kind = WriteKind.of(accept.kind(), request.byClock());
+            if (tables) {
+                ReplicaMessages.putCell(to, accept.cell());
+                putTable(to.putByte(ACCEPT_CODES + WRITE_KINDS.indexOf(kind)), accept.table());
+                putTurn(to, request.turn());
+            } else {
+                ReplicaMessages.putWrite(to, accept.cell(), kind);
+            }
+        } else if (request.request() instanceof Request.Prepare prepare) {
+            ReplicaMessages.putVersion(to, prepare.ballot());
+            to.putByte((request.byClock() ? 0 : BALLOT_ABOVE_FLAG) | (tables ? BALLOT_TABLE_FLAG : 0));
+            if (tables) {
+                putTurn(to, request.turn());
+            } else {
+                ReplicaMessages.putVersion(to, Version.NONE);
+            }
+        } else if (tables || request.wantsLease()) {
+            to.putByte((request.wantsLease() ? READ_LEASE_FLAG : 0) | (tables ? READ_TABLE_FLAG : 0));
+        }
+    }
+
+    /** Reads what follows the head of a request. */
+    static Received readRequest(Verb verb, NodeId sender, ReplicaMessages.Head head, ByteReader from) {
+        KeyOfMap key = new KeyOfMap(head.map(), head.key());
+        if (verb == Verb.REPLICA_WRITE) {
+            return readAccept(sender, head.epoch(), key, from);
+        } else if (verb == Verb.PROMISE) {
+            Request prepare = new Request.Prepare(ReplicaMessages.readVersion(from));
+            int flags = readFlags(from);
+            boolean tables = (flags & BALLOT_TABLE_FLAG) != 0;
+            boolean byClock = (flags & BALLOT_ABOVE_FLAG) == 0;
+            KeyRequest.TurnTag turn = tables ? readTurn(from) : null;
+            return received(new KeyRequest(sender, head.epoch(), key, prepare, byClock, false, turn), tables);
+        }
+        int flags = from.remaining() == 0 ? 0 : readFlags(from);
+        Request read = verb == Verb.REPLICA_READ ? Request.READ_CELL : Request.READ_VERSION;
+        return received(
+                new KeyRequest(sender, head.epoch(), key, read, false, (flags & READ_LEASE_FLAG) != 0, null),
+                (flags & READ_TABLE_FLAG) != 0);
+    }
+
+    private static Received readAccept(NodeId sender, RingEpoch epoch, KeyOfMap key, ByteReader from) {
+        Cell cell = ReplicaMessages.readCell(from);
+        int code = from.readUnsignedByte();
+        boolean tables = code >= ACCEPT_CODES;
+        WriteKind kind =
+                tables ? byCode(WRITE_KINDS, code - ACCEPT_CODES, "kind of write") : WriteKind.readFrom(code, from);
+        Request.Accept accept = kind.accept(cell);
+        KeyRequest.TurnTag turn = null;
+        if (tables) {
+            accept = new Request.Accept(accept.kind(), cell, readTableOf(cell, from));
+            turn = readTurn(from);
+        }
+        return received(new KeyRequest(sender, epoch, key, accept, kind == WriteKind.PLAIN, false, turn), tables);
+    }
+
+    private static Received received(KeyRequest request, boolean tables) {
+        return new Received(request, tables ? Form.VERSION_6 : Form.VERSION_5);
+    }
+
+    private static int readFlags(ByteReader from) {
+        int flags = from.readUnsignedByte();
+        if (flags > 3) {
+            throw new MalformedBytesException("flags " + flags + " of a request are not known");
+        }
+        return flags;
+    }
+
+    /** The most room that {@link #putReply} needs. */
+    static int replyBytes(Reply reply) {
+        int small = Replies.SMALL_BYTES + VERSION_BYTES;
+        if (reply instanceof Reply.Value value) {
+            return small + cellBytes(value.cell()) + tableBytes(value.table());
+        }
+        return reply instanceof Reply.Promise promise
+                ? small + cellBytes(promise.cell()) + tableBytes(promise.table())
+                : small;
+    }
+
+    static void putReply(ByteWriter to, Received asked, KeyReply answer) {
+        Reply reply = answer.reply();
+        if (reply instanceof Reply.Value value) {
+            putValue(to, value);
+            if (asked.request().wantsLease()) {
+                to.putLong(answer.lease().number()).putLong(answer.lease().termNanos());
+            }
+        } else if (asked.form() == Form.VERSION_5) {
+            putReplyOfVersion5(to, asked.request().request(), reply);
+        } else if (reply instanceof Reply.Voted voted) {
+            putClaim(to, ReplyStatus.VOTED, answer.turn()).putByte(VOTES.indexOf(voted.vote()));
+            if (voted.vote() != Reply.Vote.ACCEPTED) {
+                ReplicaMessages.putVersion(to, voted.greatest());
+            }
+        } else if (reply instanceof Reply.Promise promise) {
+            putTable(putClaim(to, ReplyStatus.PROMISED_WITH_TABLE, answer.turn()), promise.table());
+            putCellIfAny(to, promise.cell());
+        } else {
+            putClaim(to, ReplyStatus.PREPARE_REJECTED, answer.turn());
+            ReplicaMessages.putVersion(to, ((Reply.Rejected) reply).greatest());
+        }
+    }
+
+    private static void putValue(ByteWriter to, Reply.Value value) {
+        Cell cell = value.cell();
+        if (cell != null) {
+            ReplicaMessages.putStatus(to, value.table() == null ? ReplyStatus.CELL : ReplyStatus.CELL_WITH_TABLE);
+            ReplicaMessages.putCell(to, cell);
+            if (value.table() != null) {
+                putTable(to, value.table());
+            }
+        } else if (value.version().equals(Version.NONE)) {
+            ReplicaMessages.putStatus(to, ReplyStatus.ABSENT);
+        } else {
+            ReplicaMessages.putStatus(to, ReplyStatus.VERSION);
+            ReplicaMessages.putVersion(to, value.version());
+        }
+    }
+
+    private static void putReplyOfVersion5(ByteWriter to, Request request, Reply reply) {
+        if (reply instanceof Reply.Voted voted) {
+            boolean isProposal = request instanceof Request.Accept accept && accept.kind() == Request.Kind.PROPOSAL;
+            if (voted.vote() == Reply.Vote.ACCEPTED) {
+                ReplicaMessages.putStatus(to, ReplyStatus.WRITTEN);
+            } else if (voted.vote() == Reply.Vote.SUPERSEDED && !isProposal) {
+                ReplicaMessages.putStatus(to, ReplyStatus.WRITTEN_BUT_OLDER);
+                ReplicaMessages.putVersion(to, voted.greatest());
+                to.putByte(1);
+            } else {
+                ReplicaMessages.putStatus(to, ReplyStatus.FORBIDDEN);
+                ReplicaMessages.putVersion(to, voted.greatest());
+            }
+            return;
+        }
+        ReplicaMessages.putStatus(to, reply instanceof Reply.Promise ? ReplyStatus.PROMISED : ReplyStatus.NOT_PROMISED);
+        // The replica has forgotten all votes, and lists none.
+        to.putLong(Long.MAX_VALUE).putByte(0).putByte(0);
+        if (reply instanceof Reply.Promise promise) {
+            putCellIfAny(to, promise.cell());
+        } else {
+            ReplicaMessages.putVersion(to, ((Reply.Rejected) reply).greatest());
+        }
+    }
+
+    /**
+     * Reads what follows the status of a reply, in either form.
+     *
+     * @throws MalformedBytesException also if the status is not that of a reply about one key
+     */
+    public static KeyReply readReply(ReplyStatus status, ByteReader from) {
+        return switch (status) {
+            case ABSENT -> withLease(new Reply.Value(Version.NONE, null, null), from);
+            case VERSION -> withLease(new Reply.Value(ReplicaMessages.readVersion(from), null, null), from);
+            case CELL, CELL_WITH_TABLE -> {
+                Cell cell = ReplicaMessages.readCell(from);
+                AppliedTable table = status == ReplyStatus.CELL ? null : readTableOf(cell, from);
+                yield withLease(new Reply.Value(cell.version(), cell, table), from);
+            }
+            case VOTED -> {
+                Claim turn = readClaim(from);
+                Reply.Vote vote = byCode(VOTES, from.readUnsignedByte(), "vote");
+                yield vote != Reply.Vote.ACCEPTED
+                        ? KeyReply.of(new Reply.Voted(vote, ReplicaMessages.readVersion(from)), turn)
+                        : turn == null ? KeyReply.ACCEPTED : KeyReply.of(Reply.Voted.ACCEPTED, turn);
+            }
+            case PROMISED_WITH_TABLE -> {
+                Claim turn = readClaim(from);
+                AppliedTable table = readTable(from);
+                if (table == null) {
+                    throw new MalformedBytesException("a promise lacks its table");
+                }
+                yield KeyReply.of(new Reply.Promise(readCellIfAny(from), table), turn);
+            }
+            case PREPARE_REJECTED -> {
+                Claim turn = readClaim(from);
+                yield KeyReply.of(new Reply.Rejected(ReplicaMessages.readVersion(from)), turn);
+            }
+            default -> KeyReply.of(readReplyOfVersion5(status, from), null);
+        };
+    }
+
+    private static Reply readReplyOfVersion5(ReplyStatus status, ByteReader from) {
+        return switch (status) {
+            case WRITTEN -> Reply.Voted.ACCEPTED;
+            case WRITTEN_BUT_OLDER -> {
+                Version newer = ReplicaMessages.readVersion(from);
+                yield new Reply.Voted(from.readUnsignedByte() == 1 ? Reply.Vote.SUPERSEDED : Reply.Vote.UNSURE, newer);
+            }
+            case FORBIDDEN -> new Reply.Voted(Reply.Vote.UNSURE, ReplicaMessages.readVersion(from));
+            case PROMISED, NOT_PROMISED -> {
+                from.readLong();
+                WriteKind.skipVersionPairs(from);
+                WriteKind.skipVersionPairs(from);
+                if (status == ReplyStatus.NOT_PROMISED) {
+                    yield new Reply.Rejected(ReplicaMessages.readVersion(from));
+                }
+                Cell cell = readCellIfAny(from);
+                yield new Reply.Promise(cell, AppliedTable.lost(Version.of(cell)));
+            }
+            default -> throw new MalformedBytesException("status " + status + " is no reply about one key");
+        };
+    }
+
+    private static KeyReply withLease(Reply.Value value, ByteReader rest) {
+        return new KeyReply(value, ReadLeases.Grant.readFrom(rest), null);
+    }
+
+    private static int cellBytes(@Nullable Cell cell) {
+        return cell == null ? 0 : ReplicaMessages.cellBytes(cell);
+    }
+
+    private static void putCellIfAny(ByteWriter to, @Nullable Cell cell) {
+        to.putByte(cell == null ? 0 : 1);
+        if (cell != null) {
+            ReplicaMessages.putCell(to, cell);
+        }
+    }
+
+    private static @Nullable Cell readCellIfAny(ByteReader from) {
+        int cells = from.readUnsignedByte();
+        if (cells > 1) {
+            throw new MalformedBytesException("a promise has one cell or none, not " + cells);
+        }
+        return cells == 0 ? null : ReplicaMessages.readCell(from);
+    }
+
+    private static int tableBytes(@Nullable AppliedTable table) {
+        return table == null ? 1 : 1 + (2 + table.applied().size()) * VERSION_BYTES;
+    }
+
+    private static void putTable(ByteWriter to, @Nullable AppliedTable table) {
+        to.putByte(table == null ? 0 : 1 + table.applied().size());
+        if (table != null) {
+            ReplicaMessages.putVersion(to, table.ballot());
+            ReplicaMessages.putVersion(to, table.since());
+            table.applied().forEach(version -> ReplicaMessages.putVersion(to, version));
+        }
+    }
+
+    private static @Nullable AppliedTable readTable(ByteReader from) {
+        int entries = from.readUnsignedByte() - 1;
+        if (entries < 0) {
+            return null;
+        } else if (entries > AppliedTable.ENTRIES_MAX) {
+            throw new MalformedBytesException(
+                    "a table of " + entries + " entries is over the limit of " + AppliedTable.ENTRIES_MAX);
+        }
+        Version ballot = ReplicaMessages.readVersion(from);
+        Version since = ReplicaMessages.readVersion(from);
+        Version[] applied = new Version[entries];
+        for (int i = 0; i < entries; i++) {
+            applied[i] = ReplicaMessages.readVersion(from);
+        }
+        return new AppliedTable(ballot, since, List.of(applied));
+    }
+
+    private static @Nullable AppliedTable readTableOf(Cell cell, ByteReader from) {
+        AppliedTable table = readTable(from);
+        if (table != null && table.ballot().isNewerThan(cell.version())) {
+            throw new MalformedBytesException("table " + table.ballot() + " is newer than its cell " + cell.version());
+        }
+        return table;
+    }
+
+    private static void putTurn(ByteWriter to, KeyRequest.@Nullable TurnTag turn) {
+        putClaim(to, turn == null ? null : turn.claim());
+        if (turn != null) {
+            to.putLong(turn.arbiter().value()).putLong(turn.ticket());
+        }
+    }
+
+    private static KeyRequest.@Nullable TurnTag readTurn(ByteReader from) {
+        Claim claim = readClaim(from);
+        return claim == null ? null : new KeyRequest.TurnTag(new NodeId(from.readLong()), from.readLong(), claim);
+    }
+
+    private static ByteWriter putClaim(ByteWriter to, ReplyStatus status, @Nullable Claim claim) {
+        ReplicaMessages.putStatus(to, status);
+        return putClaim(to, claim);
+    }
+
+    static ByteWriter putClaim(ByteWriter to, @Nullable Claim claim) {
+        return to.putByte(claim == null ? NO_CLAIM : CLAIMS.indexOf(claim));
+    }
+
+    static @Nullable Claim readClaim(ByteReader from) {
+        int code = from.readUnsignedByte();
+        return code == NO_CLAIM ? null : byCode(CLAIMS, code, "claim");
+    }
+
+    private static <T> T byCode(List<T> constants, int code, String what) {
+        if (code >= constants.size()) {
+            throw new MalformedBytesException(what + " " + code + " is not known");
+        }
+        return constants.get(code);
+    }
+}

@@ -1,0 +1,38 @@
+package io.kvmesh.replica;
+
+import io.kvmesh.model.KeyOfMap;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.RingEpoch;
+import io.kvmesh.protocol.Arbiter.Claim;
+import io.kvmesh.protocol.Request;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A {@link Request} with all that a replica needs to serve it. Immutable.
+ *
+ * @param epoch the state of the ring by which the coordinator chose the replica
+ * @param byClock whether the coordinator's clock gave the timestamp of the ballot or cell
+ * @param wantsLease whether a read asks for a lease
+ * @param turn null if the request says nothing to the key's arbiter
+ */
+public record KeyRequest(
+        NodeId from,
+        RingEpoch epoch,
+        KeyOfMap key,
+        Request request,
+        boolean byClock,
+        boolean wantsLease,
+        @Nullable TurnTag turn) {
+    /** A request that brings a cell which some member already has. */
+    public static KeyRequest bringing(NodeId from, RingEpoch epoch, KeyOfMap key, Request.Accept accept) {
+        return new KeyRequest(from, epoch, key, accept, false, false, null);
+    }
+
+    /**
+     * A message to the arbiter that rides on a request. Other replicas ignore it.
+     *
+     * @param claim with a prepare, what the turn is wanted for. With an accept it is {@link Claim#NONE}: the turn is
+     *     released if the accept counts
+     */
+    public record TurnTag(NodeId arbiter, long ticket, Claim claim) {}
+}

@@ -1,0 +1,163 @@
+package io.kvmesh.replica;
+
+import io.kvmesh.api.KvException;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.HybridClock;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.MapId;
+import io.kvmesh.model.Version;
+import io.kvmesh.protocol.AppliedTable;
+import io.kvmesh.protocol.Reply;
+import io.kvmesh.protocol.Request;
+import io.kvmesh.runtime.Lane;
+import io.kvmesh.runtime.Scheduler;
+import io.kvmesh.storage.StorageEngine;
+import java.util.Objects;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Serves a request about one key, whether this member or another one has sent it, and chooses the thread for that. Safe
+ * for any thread.
+ *
+ * <p>A request is served in the calling thread if memory holds the answer, and otherwise on {@link Lane#READ}. While
+ * files answer faster than a thread wakes up, as from the page cache, a transport thread reads them itself.
+ */
+public final class KeyService {
+    /** A read of a file that takes longer than this is worth another thread. */
+    private static final long QUICK_READ_NANOS = TimeUnit.MICROSECONDS.toNanos(50);
+
+    /** So many quick reads make files count as quick. One read of over 6 ms undoes that. */
+    private static final int QUICK_READS = 120;
+
+    /** Whether the calling thread may read files. */
+    public enum DiskAccess {
+        ALLOWED,
+        IF_QUICK,
+        FORBIDDEN
+    }
+
+    private final StorageEngine engine;
+    private final HybridClock hlc;
+    private final Scheduler scheduler;
+    private final Replica replica;
+
+    /** Quick reads of files, less what slow ones took. Threads that race may lose a count. */
+    private volatile int quickReads;
+
+    public KeyService(StorageEngine engine, HybridClock hlc, Scheduler scheduler, Replica replica) {
+        this.engine = engine;
+        this.hlc = hlc;
+        this.scheduler = scheduler;
+        this.replica = replica;
+    }
+
+    /** @param withTable whether the reply to a read is to carry the table of a proposal's cell */
+    public void serve(KeyRequest request, boolean withTable, DiskAccess disk, Responder responder) {
+        if (request.request() instanceof Request.Accept) {
+            replica.accept(request, responder);
+            return;
+        }
+        try {
+            if (request.request() instanceof Request.Prepare prepare) {
+                prepare(request, prepare.ballot(), disk, responder);
+            } else {
+                ReadLeases.Grant lease = request.wantsLease()
+                        ? replica.grantLease(request.key().map(), request.key().key(), request.from())
+                        : ReadLeases.Grant.NONE;
+                lookUp(request, disk, responder, mayBlock -> read(request, withTable, lease, mayBlock));
+            }
+        } catch (KvException e) {
+            responder.onFailed(e);
+        }
+    }
+
+    private void prepare(KeyRequest request, Version ballot, DiskAccess disk, Responder responder) {
+        Runnable retry = () -> {
+            if (!responder.isExpired()) {
+                serve(request, false, DiskAccess.ALLOWED, responder);
+            }
+        };
+        if (replica.waitsForBound(request.key(), ballot, scheduler, retry, responder::onFailed)) {
+            return;
+        }
+        boolean isFarAhead = hlc.isTooFarAhead(ballot.timestampMicros());
+        lookUp(request, disk, responder, mayBlock -> {
+            Reply reply = replica.prepare(request.key(), ballot, isFarAhead, mayBlock);
+            return reply == null ? null : KeyReply.of(reply, replica.turns().onTag(request));
+        });
+    }
+
+    private @Nullable KeyReply read(KeyRequest request, boolean withTable, ReadLeases.Grant lease, boolean mayBlock) {
+        MapId map = request.key().map();
+        Key key = request.key().key();
+        if (request.request().equals(Request.READ_VERSION)) {
+            Version version = mayBlock ? engine.readVersion(map, key) : engine.readVersionResident(map, key);
+            return StorageEngine.needsDisk(version)
+                    ? null
+                    : new KeyReply(new Reply.Value(version == null ? Version.NONE : version, null, null), lease, null);
+        }
+        Cell cell = mayBlock ? engine.read(map, key) : engine.readResident(map, key);
+        if (StorageEngine.needsDisk(cell)) {
+            return null;
+        }
+        boolean hasTable = withTable && cell != null && !cell.version().isPlain();
+        AppliedTable table = hasTable ? replica.tableOf(request.key(), Version.of(cell)) : null;
+        return new KeyReply(new Reply.Value(Version.of(cell), cell, table), lease, null);
+    }
+
+    private void lookUp(KeyRequest request, DiskAccess disk, Responder responder, Lookup lookup) {
+        if (!isAdmitted(request, responder)) {
+            return;
+        }
+        KeyReply reply = lookup.run(disk == DiskAccess.ALLOWED);
+        if (reply != null) {
+            reply(request, reply, responder);
+        } else if (disk == DiskAccess.IF_QUICK && quickReads >= QUICK_READS) {
+            lookUpOnDisk(request, responder, lookup);
+        } else if (!scheduler.offer(Lane.READ, () -> lookUpOnDisk(request, responder, lookup))) {
+            responder.onOverloaded();
+        }
+    }
+
+    private void lookUpOnDisk(KeyRequest request, Responder responder, Lookup lookup) {
+        if (responder.isExpired()) {
+            return;
+        }
+        KeyReply reply;
+        try {
+            long beganNanos = replica.clock().monotonicNanos();
+            reply = Objects.requireNonNull(lookup.run(true), "a lookup that may use the disk has an answer");
+            long slowness = (replica.clock().monotonicNanos() - beganNanos) / QUICK_READ_NANOS;
+            quickReads = (int)
+                    Math.max(0, Math.min(2 * QUICK_READS, slowness == 0 ? quickReads + 1 : quickReads - slowness));
+        } catch (KvException e) {
+            responder.onFailed(e);
+            return;
+        }
+        reply(request, reply, responder);
+    }
+
+    /** Checks the ring once more: during the lookup the partition may have been handed off and dropped. */
+    private void reply(KeyRequest request, KeyReply reply, Responder responder) {
+        if (isAdmitted(request, responder)) {
+            responder.onReply(reply);
+        }
+    }
+
+    private boolean isAdmitted(KeyRequest request, Responder responder) {
+        RingFence.Verdict verdict =
+                replica.fence().admitRead(request.key().key().partition(), request.epoch());
+        if (verdict != RingFence.Verdict.SERVED) {
+            responder.onNotAdmitted(verdict);
+        }
+        return verdict == RingFence.Verdict.SERVED;
+    }
+
+    @FunctionalInterface
+    private interface Lookup {
+        /** The reply; null if that takes the disk, which may not be read. */
+        @Nullable
+        KeyReply run(boolean mayBlock);
+    }
+}

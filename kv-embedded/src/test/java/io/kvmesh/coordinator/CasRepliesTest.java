@@ -1,0 +1,74 @@
+package io.kvmesh.coordinator;
+
+import static io.kvmesh.coordinator.MachineRecorder.group;
+import static io.kvmesh.coordinator.MachineRecorder.node;
+import static io.kvmesh.coordinator.MachineRecorder.round;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.Version;
+import io.kvmesh.protocol.AppliedTable;
+import io.kvmesh.protocol.CasMachine;
+import io.kvmesh.protocol.Reply;
+import io.kvmesh.protocol.Reply.Vote;
+import io.kvmesh.protocol.Round;
+import java.util.List;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+
+/** What a compare-and-set does after one of three replicas has accepted its proposal, and two have rejected it. */
+class CasRepliesTest {
+    private static final Version PROPOSED = new Version(101, node(9));
+    private static final Version RIVAL = new Version(103, node(8));
+
+    private final MachineRecorder out = new MachineRecorder();
+    private final CasMachine cas = new CasMachine(CasMachine.Mode.CONDITIONAL, out);
+
+    @BeforeEach
+    void proposeAndLose() {
+        begin(PROPOSED);
+        promise(0, new Reply.Promise(null, AppliedTable.EMPTY), 1, 2);
+        cas.onEvaluated(Cell.tombstone(PROPOSED));
+        cas.onReply(1, node(1), Reply.Voted.ACCEPTED);
+        cas.onReply(1, node(2), new Reply.Voted(Vote.PREEMPTED, RIVAL));
+        cas.onReply(1, node(3), new Reply.Voted(Vote.PREEMPTED, RIVAL));
+        assertThat(out.take()).endsWith("3 PROPOSAL 101", "retry CONTENTION");
+        begin(new Version(105, node(9)));
+    }
+
+    @Test
+    void aProposalOnWhichTheRivalHasBuiltIsNotMadeAgain() {
+        AppliedTable table = new AppliedTable(RIVAL, Version.NONE, List.of(PROPOSED, RIVAL));
+        assertThat(promise(2, new Reply.Promise(Cell.tombstone(RIVAL), table), 1, 2))
+                .containsExactly("written");
+    }
+
+    @Test
+    void aProposalThatACompleteTableLacksIsMadeAgain() {
+        AppliedTable table = new AppliedTable(RIVAL, Version.NONE, List.of(RIVAL));
+        assertThat(promise(2, new Reply.Promise(Cell.tombstone(RIVAL), table), 1, 2))
+                .containsExactly("evaluate");
+    }
+
+    @Test
+    void theOutcomeIsUnknownIfAllReplicasHaveLostTheTable() {
+        Reply.Promise lost = new Reply.Promise(Cell.tombstone(RIVAL), AppliedTable.lost(RIVAL));
+        assertThat(promise(2, lost, 1, 2))
+                .as("the third replica may have the table")
+                .isEmpty();
+        assertThat(promise(2, lost, 3)).containsExactly("unknown");
+    }
+
+    private void begin(Version ballot) {
+        Round like = round(3, 3, false, group(2, 1, 2, 3));
+        cas.begin(new Round(like.self(), like.quorum(), like.order(), ballot, true, like.hurryNanos()));
+        out.take();
+    }
+
+    private List<String> promise(int exchange, Reply.Promise promise, int... replicas) {
+        for (int replica : replicas) {
+            cas.onReply(exchange, node(replica), promise);
+        }
+        return out.take();
+    }
+}

@@ -1,0 +1,39 @@
+package io.kvmesh.replica;
+
+import io.kvmesh.codec.ByteReader;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.transport.Verb;
+import java.util.HexFormat;
+import java.util.List;
+
+/** The decoders of {@link KeyMessages} in the shape that the fuzzer calls, with valid input to start from. */
+public final class KeyMessagesInput {
+    private static final List<Verb> VERBS =
+            List.of(Verb.REPLICA_WRITE, Verb.REPLICA_READ, Verb.REPLICA_READ_VERSION, Verb.PROMISE);
+
+    private KeyMessagesInput() {}
+
+    /** The first byte chooses the verb. */
+    public static KeyRequest readRequest(ByteReader from) {
+        Verb verb = VERBS.get(from.readUnsignedByte() % VERBS.size());
+        return KeyMessages.readRequest(verb, new NodeId(1), ReplicaMessages.readHead(from), from)
+                .request();
+    }
+
+    public static KeyReply readReply(ByteReader from) {
+        return KeyMessages.readReply(ReplicaMessages.readStatus(from), from);
+    }
+
+    public static List<byte[]> requests() {
+        return KeyMessagesTest.REQUESTS.stream()
+                .map(sample -> "0" + VERBS.indexOf(sample.verb()) + KeyMessagesTest.HEAD + sample.hex())
+                .map(HexFormat.of()::parseHex)
+                .toList();
+    }
+
+    public static List<byte[]> replies() {
+        return KeyMessagesTest.REPLIES.stream()
+                .map(sample -> HexFormat.of().parseHex(sample.hex()))
+                .toList();
+    }
+}

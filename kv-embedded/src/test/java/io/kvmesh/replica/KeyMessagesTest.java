@@ -1,0 +1,307 @@
+package io.kvmesh.replica;
+
+import static io.kvmesh.replica.KeyMessages.Form.VERSION_5;
+import static io.kvmesh.replica.KeyMessages.Form.VERSION_6;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.kvmesh.codec.ByteReader;
+import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.codec.MalformedBytesException;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.KeyOfMap;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.RingEpoch;
+import io.kvmesh.model.Version;
+import io.kvmesh.protocol.AppliedTable;
+import io.kvmesh.protocol.Arbiter.Claim;
+import io.kvmesh.protocol.Reply;
+import io.kvmesh.protocol.Reply.Vote;
+import io.kvmesh.protocol.Request;
+import io.kvmesh.protocol.Request.Kind;
+import io.kvmesh.replica.KeyMessages.Form;
+import io.kvmesh.replica.KeyRequest.TurnTag;
+import io.kvmesh.transport.Verb;
+import java.util.HexFormat;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Test;
+
+/** Pins the bytes of docs/formats/replica.md. Those of version 5 are what released members write and read. */
+class KeyMessagesTest {
+    private static final NodeId SENDER = new NodeId(8);
+    private static final MapDescriptor MAP = MapDescriptor.of("places", "long.1", "kryo.1");
+    private static final KeyOfMap KEY = new KeyOfMap(MAP.id(), Key.of(0x00A1, new byte[] {0x75, 0x73}));
+    private static final RingEpoch EPOCH = new RingEpoch(0x2122232425262728L, 7);
+    static final String HEAD = "2122232425262728" + "0000000000000007"
+            + HexFormat.of().toHexDigits(MAP.id().value())
+            + HexFormat.of().toHexDigits(ReplicaMessages.descriptorHash(MAP)) + "00000004" + "00a17573";
+
+    private static final Version OLDER = new Version(0x0102030405060702L, new NodeId(3));
+    private static final String OLDER_HEX = "0102030405060702" + "0000000000000003";
+    private static final Version BALLOT = new Version(0x0102030405060709L, SENDER);
+    private static final String BALLOT_HEX = "0102030405060709" + "0000000000000008";
+    private static final String NONE_HEX = "8000000000000000" + "0000000000000000";
+    private static final String UNKNOWN_BASE_HEX = "8000000000000001" + "0000000000000000";
+    private static final String ALL_FORGOTTEN_HEX = "7fffffffffffffff" + "00" + "00";
+    private static final Cell CELL = Cell.of(new byte[] {0x2A}, BALLOT);
+    private static final String CELL_HEX = "00" + BALLOT_HEX + "00000001" + "2a";
+    private static final AppliedTable TABLE = new AppliedTable(BALLOT, Version.NONE, List.of(OLDER, BALLOT));
+    private static final String TABLE_HEX = "03" + BALLOT_HEX + NONE_HEX + OLDER_HEX + BALLOT_HEX;
+    private static final AppliedTable LOST = AppliedTable.lost(BALLOT);
+    private static final String TICKET_HEX = "0000000000000002" + "0000000000000063";
+    private static final Request PREPARE = new Request.Prepare(BALLOT);
+
+    /** A request, and its bytes after the head. */
+    record RequestSample(Form form, Verb verb, KeyRequest request, String hex) {}
+
+    record ReplySample(Form form, KeyRequest request, KeyReply reply, String hex) {}
+
+    static final List<RequestSample> REQUESTS = List.of(
+            new RequestSample(VERSION_5, Verb.REPLICA_READ, request(Request.READ_CELL), ""),
+            new RequestSample(VERSION_5, Verb.REPLICA_READ_VERSION, leasing(Request.READ_VERSION), "01"),
+            new RequestSample(VERSION_5, Verb.PROMISE, byClock(PREPARE), BALLOT_HEX + "00" + NONE_HEX),
+            new RequestSample(VERSION_5, Verb.PROMISE, request(PREPARE), BALLOT_HEX + "01" + NONE_HEX),
+            write(VERSION_5, byClock(accept(Kind.BLIND, null)), "00"),
+            write(VERSION_5, request(accept(Kind.BLIND, null)), "01"),
+            write(VERSION_5, request(accept(Kind.PROPOSAL, LOST)), "02" + UNKNOWN_BASE_HEX + "00"),
+            write(VERSION_5, request(accept(Kind.WRITE_BACK, LOST)), "03"),
+            write(VERSION_5, request(accept(Kind.CHOSEN, LOST)), "04"),
+            new RequestSample(VERSION_6, Verb.REPLICA_READ_VERSION, request(Request.READ_VERSION), "02"),
+            new RequestSample(VERSION_6, Verb.REPLICA_READ, leasing(Request.READ_CELL), "03"),
+            new RequestSample(VERSION_6, Verb.PROMISE, byClock(PREPARE), BALLOT_HEX + "02" + "ff"),
+            new RequestSample(
+                    VERSION_6, Verb.PROMISE, tagged(PREPARE, Claim.CONDITIONAL), BALLOT_HEX + "03" + "02" + TICKET_HEX),
+            write(VERSION_6, byClock(accept(Kind.BLIND, null)), "05" + "00" + "ff"),
+            write(VERSION_6, request(accept(Kind.BLIND, null)), "06" + "00" + "ff"),
+            write(VERSION_6, tagged(accept(Kind.PROPOSAL, TABLE), Claim.NONE), "07" + TABLE_HEX + "00" + TICKET_HEX),
+            write(VERSION_6, request(accept(Kind.WRITE_BACK, null)), "08" + "00" + "ff"),
+            write(VERSION_6, request(accept(Kind.CHOSEN, LOST)), "09" + "01" + BALLOT_HEX + BALLOT_HEX + "ff"));
+
+    static final List<ReplySample> REPLIES = List.of(
+            reply(VERSION_5, Request.READ_CELL, new Reply.Value(Version.NONE, null, null), null, "05"),
+            reply(VERSION_5, Request.READ_CELL, new Reply.Value(BALLOT, CELL, null), null, "06" + CELL_HEX),
+            reply(VERSION_5, Request.READ_VERSION, new Reply.Value(BALLOT, null, null), null, "07" + BALLOT_HEX),
+            new ReplySample(
+                    VERSION_5,
+                    leasing(Request.READ_CELL),
+                    new KeyReply(new Reply.Value(Version.NONE, null, null), new ReadLeases.Grant(4, 9), null),
+                    "05" + "0000000000000004" + "0000000000000009"),
+            reply(VERSION_5, accept(Kind.BLIND, null), Reply.Voted.ACCEPTED, null, "00"),
+            reply(VERSION_5, accept(Kind.BLIND, null), voted(Vote.SUPERSEDED), null, "01" + BALLOT_HEX + "01"),
+            reply(VERSION_5, accept(Kind.BLIND, null), voted(Vote.UNSURE), null, "0a" + BALLOT_HEX),
+            reply(
+                    VERSION_5,
+                    PREPARE,
+                    new Reply.Promise(null, AppliedTable.EMPTY),
+                    null,
+                    "0b" + ALL_FORGOTTEN_HEX + "00"),
+            reply(VERSION_5, PREPARE, new Reply.Promise(CELL, LOST), null, "0b" + ALL_FORGOTTEN_HEX + "01" + CELL_HEX),
+            reply(VERSION_5, PREPARE, new Reply.Rejected(BALLOT), null, "0c" + ALL_FORGOTTEN_HEX + BALLOT_HEX),
+            reply(
+                    VERSION_6,
+                    Request.READ_CELL,
+                    new Reply.Value(BALLOT, CELL, TABLE),
+                    null,
+                    "12" + CELL_HEX + TABLE_HEX),
+            reply(VERSION_6, accept(Kind.BLIND, null), Reply.Voted.ACCEPTED, null, "0f" + "ff" + "00"),
+            reply(VERSION_6, accept(Kind.BLIND, null), Reply.Voted.ACCEPTED, Claim.SLOW, "0f" + "03" + "00"),
+            reply(VERSION_6, accept(Kind.BLIND, null), voted(Vote.SUPERSEDED), Claim.BLIND, "0f0101" + BALLOT_HEX),
+            reply(VERSION_6, accept(Kind.BLIND, null), voted(Vote.PREEMPTED), null, "0fff02" + BALLOT_HEX),
+            reply(VERSION_6, accept(Kind.BLIND, null), voted(Vote.UNSURE), null, "0fff03" + BALLOT_HEX),
+            reply(VERSION_6, PREPARE, new Reply.Promise(CELL, TABLE), Claim.NONE, "1000" + TABLE_HEX + "01" + CELL_HEX),
+            reply(VERSION_6, PREPARE, new Reply.Promise(null, TABLE), null, "10ff" + TABLE_HEX + "00"),
+            reply(VERSION_6, PREPARE, new Reply.Rejected(BALLOT), Claim.EXCLUSIVE, "1104" + BALLOT_HEX));
+
+    @Test
+    void requestsHaveTheDocumentedBytes() {
+        for (RequestSample sample : REQUESTS) {
+            assertThat(KeyMessages.verbOf(sample.request().request())).isEqualTo(sample.verb());
+            assertThat(encode(sample.request(), sample.form())).as("%s", sample).isEqualTo(HEAD + sample.hex());
+            assertThat(readRequest(sample.verb(), sample.hex()))
+                    .isEqualTo(new KeyMessages.Received(sample.request(), sample.form()));
+        }
+    }
+
+    @Test
+    void repliesHaveTheDocumentedBytes() {
+        for (ReplySample sample : REPLIES) {
+            assertThat(encode(sample.request(), sample.form(), sample.reply()))
+                    .as("%s", sample)
+                    .isEqualTo(sample.hex());
+            assertThat(readReply(sample.hex())).isEqualTo(sample.reply());
+        }
+    }
+
+    /** With the true base, a member of version 5 could repeat a write that a table has made count. */
+    @Test
+    void aProposalForVersion5NamesNoBaseTableOrTurn() {
+        assertThat(encode(tagged(accept(Kind.PROPOSAL, TABLE), Claim.NONE), VERSION_5))
+                .isEqualTo(HEAD + CELL_HEX + "02" + UNKNOWN_BASE_HEX + "00");
+        assertThat(encode(tagged(PREPARE, Claim.CONDITIONAL), VERSION_5))
+                .isEqualTo(HEAD + BALLOT_HEX + "01" + NONE_HEX);
+    }
+
+    @Test
+    void aCellOfVersion5ArrivesWithALostTable() {
+        String withLineage = "02" + OLDER_HEX + "01" + OLDER_HEX + NONE_HEX;
+        assertThat(readRequest(Verb.REPLICA_WRITE, CELL_HEX + withLineage)
+                        .request()
+                        .request())
+                .isEqualTo(accept(Kind.PROPOSAL, LOST));
+        assertThat(readRequest(Verb.REPLICA_WRITE, CELL_HEX + "03").request().request())
+                .isEqualTo(accept(Kind.WRITE_BACK, LOST));
+    }
+
+    @Test
+    void aPromiseOfVersion5HasALostTableWhateverVotesItLists() {
+        String votes = "0000000000000005" + "02" + OLDER_HEX + NONE_HEX + BALLOT_HEX + OLDER_HEX + "01" + BALLOT_HEX
+                + OLDER_HEX;
+        assertThat(readReply("0b" + votes + "01" + CELL_HEX).reply()).isEqualTo(new Reply.Promise(CELL, LOST));
+        assertThat(readReply("0c" + votes + BALLOT_HEX).reply()).isEqualTo(new Reply.Rejected(BALLOT));
+    }
+
+    @Test
+    void aPromiseForVersion5SaysThatAllVotesAreForgotten() {
+        assertThat(encode(request(PREPARE), VERSION_5, KeyReply.of(new Reply.Promise(CELL, TABLE), Claim.NONE)))
+                .isEqualTo("0b" + ALL_FORGOTTEN_HEX + "01" + CELL_HEX);
+    }
+
+    @Test
+    void aRejectionOfVersion5IsUnsureUnlessItSaysThatTheReplicaNeverHadTheCell() {
+        assertThat(readReply("0a" + BALLOT_HEX).reply()).isEqualTo(voted(Vote.UNSURE));
+        assertThat(readReply("01" + BALLOT_HEX + "00").reply()).isEqualTo(voted(Vote.UNSURE));
+        assertThat(readReply("01" + BALLOT_HEX + "01").reply()).isEqualTo(voted(Vote.SUPERSEDED));
+    }
+
+    @Test
+    void version5IsToldThatAPreemptedWriteOrASupersededProposalIsForbidden() {
+        assertThat(encode(request(accept(Kind.BLIND, null)), VERSION_5, KeyReply.of(voted(Vote.PREEMPTED), null)))
+                .isEqualTo("0a" + BALLOT_HEX);
+        assertThat(encode(request(accept(Kind.PROPOSAL, LOST)), VERSION_5, KeyReply.of(voted(Vote.SUPERSEDED), null)))
+                .isEqualTo("0a" + BALLOT_HEX);
+    }
+
+    @Test
+    void everyTruncationIsMalformed() {
+        for (RequestSample sample : REQUESTS) {
+            // The last field of a prepare of version 5 is not read, and the flags of a read are optional.
+            boolean isOldPrepare = sample.form() == VERSION_5 && sample.verb() == Verb.PROMISE;
+            int needed = sample.request().request() instanceof Request.Read
+                    ? 0
+                    : sample.hex().length() - (isOldPrepare ? NONE_HEX.length() : 0);
+            for (int length = 0; length < needed; length += 2) {
+                assertMalformedRequest(sample.verb(), sample.hex().substring(0, length), "");
+            }
+        }
+        for (ReplySample sample : REPLIES) {
+            for (int length = 0;
+                    !sample.request().wantsLease() && length < sample.hex().length();
+                    length += 2) {
+                assertMalformedReply(sample.hex().substring(0, length), "");
+            }
+        }
+    }
+
+    @Test
+    void unknownCodesAreMalformed() {
+        assertMalformedRequest(Verb.REPLICA_READ, "04", "flags 4");
+        assertMalformedRequest(Verb.PROMISE, BALLOT_HEX + "04", "flags 4");
+        assertMalformedRequest(Verb.PROMISE, BALLOT_HEX + "02" + "05" + TICKET_HEX, "claim 5");
+        assertMalformedRequest(Verb.REPLICA_WRITE, CELL_HEX + "0a" + "00ff", "kind of write");
+        assertMalformedReply("0fff04" + BALLOT_HEX, "vote 4");
+        assertMalformedReply("08", "status PAGE is no reply about one key");
+        assertMalformedReply("10ff" + TABLE_HEX + "02", "one cell or none");
+        assertThatThrownBy(() -> WriteKind.readFrom(bytes("05"))).hasMessageContaining("kind 5");
+    }
+
+    @Test
+    void aTableThatNoReplicaCanHaveIsMalformed() {
+        String olderCell = "01" + OLDER_HEX;
+        assertMalformedRequest(Verb.REPLICA_WRITE, olderCell + "07" + TABLE_HEX + "ff", "newer than its cell");
+        assertMalformedReply("12" + olderCell + TABLE_HEX, "newer than its cell");
+        assertMalformedReply("10ff" + "00" + "00", "lacks its table");
+        String bounds = BALLOT_HEX + NONE_HEX;
+        assertThat(readReply("10ff" + "21" + bounds + OLDER_HEX.repeat(32) + "00")
+                        .reply())
+                .isInstanceOf(Reply.Promise.class);
+        assertMalformedReply(
+                "10ff" + "22" + bounds + OLDER_HEX.repeat(33) + "00", "33 entries is over the limit of 32");
+    }
+
+    private static void assertMalformedRequest(Verb verb, String hex, String message) {
+        assertThatThrownBy(() -> readRequest(verb, hex), "%s %s", verb, hex)
+                .isInstanceOf(MalformedBytesException.class)
+                .hasMessageContaining(message);
+    }
+
+    private static void assertMalformedReply(String hex, String message) {
+        assertThatThrownBy(() -> readReply(hex), "%s", hex)
+                .isInstanceOf(MalformedBytesException.class)
+                .hasMessageContaining(message);
+    }
+
+    private static String encode(KeyRequest request, Form form) {
+        ByteWriter to = new ByteWriter(16);
+        KeyMessages.putRequest(to, MAP, request, form);
+        assertThat(to.length()).isLessThanOrEqualTo(KeyMessages.requestBytes(request));
+        return HexFormat.of().formatHex(to.toBytes());
+    }
+
+    private static String encode(KeyRequest request, Form form, KeyReply reply) {
+        ByteWriter to = new ByteWriter(16);
+        KeyMessages.putReply(to, new KeyMessages.Received(request, form), reply);
+        assertThat(to.length()).isLessThanOrEqualTo(KeyMessages.replyBytes(reply.reply()));
+        return HexFormat.of().formatHex(to.toBytes());
+    }
+
+    private static KeyMessages.Received readRequest(Verb verb, String hex) {
+        ByteReader from = bytes(HEAD + hex);
+        return KeyMessages.readRequest(verb, SENDER, ReplicaMessages.readHead(from), from);
+    }
+
+    private static KeyReply readReply(String hex) {
+        ByteReader from = bytes(hex);
+        KeyReply reply = KeyMessages.readReply(ReplicaMessages.readStatus(from), from);
+        assertThat(from.remaining()).isZero();
+        return reply;
+    }
+
+    private static ByteReader bytes(String hex) {
+        return new ByteReader(HexFormat.of().parseHex(hex));
+    }
+
+    private static Request accept(Kind kind, @Nullable AppliedTable table) {
+        return new Request.Accept(kind, CELL, table);
+    }
+
+    private static Reply voted(Vote vote) {
+        return new Reply.Voted(vote, BALLOT);
+    }
+
+    private static KeyRequest request(Request request) {
+        return new KeyRequest(SENDER, EPOCH, KEY, request, false, false, null);
+    }
+
+    private static KeyRequest byClock(Request request) {
+        return new KeyRequest(SENDER, EPOCH, KEY, request, true, false, null);
+    }
+
+    private static KeyRequest leasing(Request request) {
+        return new KeyRequest(SENDER, EPOCH, KEY, request, false, true, null);
+    }
+
+    private static KeyRequest tagged(Request request, Claim claim) {
+        return new KeyRequest(SENDER, EPOCH, KEY, request, false, false, new TurnTag(new NodeId(2), 0x63, claim));
+    }
+
+    private static RequestSample write(Form form, KeyRequest request, String afterCell) {
+        return new RequestSample(form, Verb.REPLICA_WRITE, request, CELL_HEX + afterCell);
+    }
+
+    private static ReplySample reply(Form form, Request request, Reply reply, @Nullable Claim turn, String hex) {
+        return new ReplySample(form, request(request), KeyReply.of(reply, turn), hex);
+    }
+}
