@@ -1,5 +1,6 @@
 package io.kvmesh.testkit.campaign;
 
+import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.KvMap;
 import io.kvmesh.api.MapSpec;
@@ -7,6 +8,7 @@ import io.kvmesh.runtime.RandomSource;
 import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.SimMember;
 import io.kvmesh.testkit.SimThread;
+import io.kvmesh.testkit.campaign.NoCallIsUnknownOrStarved.Call;
 import io.kvmesh.testkit.history.EntryCall;
 import io.kvmesh.testkit.history.EntryCall.Observation;
 import io.kvmesh.testkit.history.EntrySearch;
@@ -51,10 +53,20 @@ final class AtomicCallers {
 
     private static final Duration RACE_PAUSE_MAX = Duration.ofMillis(800);
 
-    /** So long a slow function takes at most, while its ballot is promised. */
-    private static final Duration FUNCTION_MAX = Duration.ofMillis(200);
+    /** Long enough for faults to fall between prepare and accept, and short enough for many calls in a race. */
+    private static final Duration SHORT_FUNCTION_MAX = Duration.ofMillis(200);
+
+    /** Longer than any operation timeout of a run. */
+    private static final Duration LONG_FUNCTION_MAX = Duration.ofSeconds(3);
+
+    /** A slow function takes up to the maximum, or up to a half, a quarter or an eighth of it. */
+    private static final int FUNCTION_OCTAVES = 4;
+
+    /** Each caller may wait for the functions of all others, and these may run several times. */
+    private static final Duration END_LIMIT = Duration.ofMinutes(3);
 
     private static final double SLOW_SHARE = 0.2;
+    private static final double LONG_SLOW_SHARE = 0.4;
     /** Between two looks whether the members of all callers still run. */
     private static final Duration LOOK = Duration.ofMillis(500);
 
@@ -78,6 +90,7 @@ final class AtomicCallers {
     private final SimCluster cluster;
     private final boolean races;
     private final double clearShare;
+    private final boolean hasLongFunctions;
     private final boolean clocksAreClose;
 
     /** Each as often as it is likely. */
@@ -98,16 +111,17 @@ final class AtomicCallers {
     private boolean stopped;
 
     /**
-     * @param races see {@link Scenario#races}
      * @param clocksAreClose only then it is known when a value ends, and some do
      */
     AtomicCallers(
-            SimCluster cluster, boolean races, boolean clocksAreClose, Set<Integer> avoided, RandomSource random) {
+            SimCluster cluster, Scenario scenario, boolean clocksAreClose, Set<Integer> avoided, RandomSource random) {
         this.avoided = avoided;
         this.cluster = cluster;
-        this.races = races;
+        this.races = scenario.races();
         // A clearing that fails may explain any value that is lost later.
-        this.clearShare = !races ? CLEAR_SHARE : random.chance(0.25) ? RACE_CLEAR_SHARE : 0;
+        boolean raceHasClears = races && !scenario.equals(Scenario.CONTENTION) && random.chance(0.25);
+        this.clearShare = !races ? CLEAR_SHARE : raceHasClears ? RACE_CLEAR_SHARE : 0;
+        this.hasLongFunctions = random.chance(scenario.longFunctionsShare());
         this.clocksAreClose = clocksAreClose;
         this.random = random;
         threads.addAll(Collections.nCopies(races ? RACERS : CALLERS, null));
@@ -131,7 +145,9 @@ final class AtomicCallers {
 
         private long returnNanos = -1;
 
-        /** When a clearing returned or failed. */
+        private final List<Span> functionRuns = new ArrayList<>();
+
+        /** When the call returned or failed. */
         private long overNanos = Operation.NEVER;
 
         private String end = "its process ended";
@@ -146,6 +162,23 @@ final class AtomicCallers {
         void became(EntryCall call) {
             calls.clear();
             calls.add(call);
+        }
+
+        private Span span() {
+            return new Span(callNanos, overNanos);
+        }
+
+        private Call asCall(String key) {
+            String line = String.format(
+                    Locale.ROOT,
+                    "[%.6f s, %.6f s] through m%d: %s, whose function ran %d times %s",
+                    callNanos / 1e9,
+                    overNanos / 1e9,
+                    member,
+                    method,
+                    functionRuns.size(),
+                    end);
+            return new Call(key, ConsistencyLevel.QUORUM, span(), returnNanos >= 0, functionRuns, line);
         }
 
         private TimedCall<CallInTime> timed(EntryCall made) {
@@ -176,6 +209,14 @@ final class AtomicCallers {
     /** No more calls from here on; those under way go on. */
     void stop() {
         stopped = true;
+    }
+
+    /** Lets time pass until the calls under way have ended, which may be queued behind slow functions. */
+    void awaitEnd() {
+        cluster.runUntil(
+                "all calls of the atomic map end",
+                () -> threads.stream().allMatch(thread -> thread == null || thread.isEnded()),
+                END_LIMIT);
     }
 
     private void look() {
@@ -225,6 +266,7 @@ final class AtomicCallers {
                     attempt.calls.clear();
                 }
             }
+            attempt.overNanos = cluster.loop().nowNanos();
             counted += attempt.calls.isEmpty() ? 0 : 1;
             Duration pauseMax = random.chance(BURST_SHARE) ? PAUSE_IN_BURST_MAX : races ? RACE_PAUSE_MAX : PAUSE_MAX;
             SimThread.sleep(Duration.ofNanos(1 + random.nextLong(pauseMax.toNanos())));
@@ -345,15 +387,29 @@ final class AtomicCallers {
     private String note(Attempt attempt, @Nullable String old) {
         String value = "v" + ++values;
         attempt.calls.add(EntryCall.compareAndSet(old, value, Observation.NONE));
-        if (races && random.chance(SLOW_SHARE)) {
-            SimThread.sleep(Duration.ofNanos(1 + random.nextLong(FUNCTION_MAX.toNanos())));
+        long beganNanos = cluster.loop().nowNanos();
+        if (hasLongFunctions && random.chance(LONG_SLOW_SHARE)) {
+            sleepUpTo(LONG_FUNCTION_MAX.dividedBy(1L << random.nextInt(FUNCTION_OCTAVES)));
+        } else if (races && random.chance(SLOW_SHARE)) {
+            sleepUpTo(SHORT_FUNCTION_MAX);
         }
+        attempt.functionRuns.add(new Span(beganNanos, cluster.loop().nowNanos()));
         return value;
+    }
+
+    private void sleepUpTo(Duration max) {
+        SimThread.sleep(Duration.ofNanos(1 + random.nextLong(max.toNanos())));
     }
 
     /** One of the latest values, which may still be there. */
     private String expected() {
         return "v" + Math.max(1, values - random.nextInt(6));
+    }
+
+    Judgement judge(NoCallIsUnknownOrStarved checker) {
+        List<Call> calls = new ArrayList<>();
+        attempts.forEach((key, made) -> made.forEach(attempt -> calls.add(attempt.asCall(key))));
+        return checker.judge(calls, clearings.stream().map(Attempt::span).toList());
     }
 
     /**

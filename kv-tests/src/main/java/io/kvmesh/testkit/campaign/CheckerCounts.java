@@ -34,6 +34,7 @@ final class CheckerCounts {
                                 AtomicCallers.CHECKER,
                                 EndStates.SPREAD_CHECKER,
                                 MissedWrites.CHECKER,
+                                NoCallIsUnknownOrStarved.CHECKER,
                                 Repairs.CHECKER,
                                 Shifts.CHECKER))
                 .flatMap(List::stream)

@@ -33,7 +33,8 @@ final class ClockFaults {
         measure();
         switch (fault.kind()) {
             case CLOCK_DRIFT -> member.clock().setDrift((long) fault.amount());
-            case CLOCK_OFFSET -> member.clock().setOffset(Duration.ofNanos((long) (fault.amount() * NANOS_PER_MILLI)));
+            case CLOCK_OFFSET, CLOCK_WRONG_AT_RESTART ->
+                member.clock().setOffset(Duration.ofNanos((long) (fault.amount() * NANOS_PER_MILLI)));
             default -> {
                 jumped = true;
                 Duration offset = Duration.ofNanos((long) (fault.amount() * NANOS_PER_MILLI));
@@ -50,6 +51,11 @@ final class ClockFaults {
         } else if (fault.kind() == FaultKind.CLOCK_DRIFT) {
             member.clock().setDrift(0);
         }
+    }
+
+    void correct(SimMember member) {
+        measure();
+        member.clock().setOffset(Duration.ZERO);
     }
 
     /** Sets all clocks right. */

@@ -63,7 +63,12 @@ enum FaultKind {
     /** The member leaves the ring. If it is out when the fault ends, it comes back as a new one, with an empty disk. */
     LEAVE(Group.MEMBERS),
     /** The member dies, is taken out of the ring by decision, and comes back with what it had. */
-    REMOVE(Group.MEMBERS);
+    REMOVE(Group.MEMBERS),
+    /**
+     * The process is killed, and restarts with a clock that is late or ahead by more than members tolerate. The clock
+     * is corrected some seconds later. The amount is in milliseconds.
+     */
+    CLOCK_WRONG_AT_RESTART(Group.CLOCK);
 
     /** What kinds have in common. */
     enum Group {

@@ -24,6 +24,9 @@ record FaultPlan(List<Fault> faults) {
     }
 
     static FaultPlan draw(Scenario scenario, RunSettings settings, RandomSource random) {
+        if (scenario.equals(Scenario.CONTENTION)) {
+            return oneMemberGoesDown(settings, random);
+        }
         List<FaultKind> kinds = new ArrayList<>();
         for (FaultKind kind : scenario.kinds()) {
             boolean drawn = random.chance(scenario.races() ? RACE_KIND_CHANCE : KIND_CHANCE);
@@ -58,6 +61,15 @@ record FaultPlan(List<Fault> faults) {
             faults.add(scenario.races() ? inRace(fault, scenario, settings) : fault);
         }
         return new FaultPlan(faults);
+    }
+
+    /** The mesh is healthy for about the first half of the run, and lacks one member for the rest. */
+    private static FaultPlan oneMemberGoesDown(RunSettings settings, RandomSource random) {
+        long runNanos = settings.faultTime().toNanos();
+        long atNanos = runNanos / 3 + random.nextLong(runNanos / 6);
+        FaultKind kind = random.chance(0.5) ? FaultKind.KILL : FaultKind.STOP;
+        int member = random.nextInt(settings.members());
+        return new FaultPlan(List.of(new Fault(0, kind, atNanos, runNanos, member, member, 0)));
     }
 
     /**
@@ -96,6 +108,11 @@ record FaultPlan(List<Fault> faults) {
         return faults.stream().anyMatch(fault -> fault.kind() == kind);
     }
 
+    /** Whether all clocks stay within what members tolerate. */
+    boolean keepsClocksClose() {
+        return !has(FaultKind.CLOCK_JUMP) && !has(FaultKind.CLOCK_WRONG_AT_RESTART);
+    }
+
     /** Whether members come and go. */
     boolean changesRing() {
         return has(FaultKind.LEAVE) || has(FaultKind.REMOVE) || has(FaultKind.EMPTY_DISK);
@@ -130,7 +147,7 @@ record FaultPlan(List<Fault> faults) {
             case CRASH_IN_CALL, POWER_LOSS_IN_CALL -> 1 + StrictMath.floor(30 * drawn * drawn);
             case CLOCK_OFFSET -> sign * 900 * drawn;
             case CLOCK_DRIFT -> sign * 20_000 * drawn;
-            case CLOCK_JUMP -> sign * (1_000 + 3_600_000 * drawn * drawn * drawn);
+            case CLOCK_JUMP, CLOCK_WRONG_AT_RESTART -> sign * (1_000 + 3_600_000 * drawn * drawn * drawn);
             default -> 0;
         };
     }
@@ -142,7 +159,7 @@ record FaultPlan(List<Fault> faults) {
             case FLIPS_IN_TABLES -> settings.replicas() > 1;
             case BRIDGE -> settings.members() > 2;
             // A member that is alone may keep what it stamps at ONE with a clock that nobody checks: decision 0004.
-            case CLOCK_JUMP -> !settings.oneReplicaIsEnough();
+            case CLOCK_JUMP, CLOCK_WRONG_AT_RESTART -> !settings.oneReplicaIsEnough();
             default -> true;
         };
     }

@@ -35,6 +35,8 @@ final class Nemesis {
     /** Syncs are short, so few cuts would hit one. Before every other cut the syncs hang for this long. */
     private static final Duration STALL_BEFORE_CUT = Duration.ofMillis(300);
 
+    private static final Duration CLOCK_WRONG_AFTER_RESTART = Duration.ofSeconds(4);
+
     private final SimCluster cluster;
     private final RunSettings settings;
     private final NetworkFaults network;
@@ -60,6 +62,11 @@ final class Nemesis {
 
     private int lastChore;
     private int applied;
+    /** A fault has begun that may have ended again before {@link #wasFaultActive} is asked. */
+    private boolean hadBriefFault;
+    /** A fault has begun whose effects may last: timestamps from a wrong clock, lost data, or another ring. */
+    private boolean hadLastingFault;
+
     private int stopping = -1;
 
     /** The process of a member that had left was ended, while callers went on. */
@@ -152,6 +159,13 @@ final class Nemesis {
         return clocks.jumped();
     }
 
+    /** Whether a fault other than a dead process or a small delay was in effect since the previous call. */
+    boolean wasFaultActive() {
+        boolean wasActive = hadBriefFault;
+        hadBriefFault = network.isWorseThan(settings.smallDelayMax());
+        return wasActive || hadBriefFault || hadLastingFault;
+    }
+
     /** Lets all faults happen whose time comes within the time of the settings. */
     void rage() {
         announceCuts();
@@ -235,6 +249,9 @@ final class Nemesis {
         boolean effective = switch (fault.kind().group()) {
             case NETWORK -> network.begin(fault);
             case CLOCK -> {
+                if (fault.kind() == FaultKind.CLOCK_WRONG_AT_RESTART) {
+                    kill(member);
+                }
                 clocks.begin(fault, member);
                 yield true;
             }
@@ -244,6 +261,11 @@ final class Nemesis {
         };
         if (effective) {
             applied++;
+        }
+        switch (fault.kind().group()) {
+            case NETWORK -> hadBriefFault |= network.isWorseThan(settings.smallDelayMax());
+            case PROCESS -> hadBriefFault |= fault.kind() == FaultKind.PAUSE;
+            default -> hadLastingFault = true;
         }
         if (cuts.remove(fault)) {
             announceCuts();
@@ -317,6 +339,9 @@ final class Nemesis {
             kill(member);
         }
         startAgain(fault, member);
+        if (fault.kind() == FaultKind.CLOCK_WRONG_AT_RESTART) {
+            at(cluster.loop().nowNanos() + CLOCK_WRONG_AFTER_RESTART.toNanos(), () -> clocks.correct(member));
+        }
     }
 
     private boolean leave(SimMember member) {

@@ -46,6 +46,12 @@ final class NetworkFaults {
         apply();
     }
 
+    /** Whether frames suffer anything but a mean delay up to this. */
+    boolean isWorseThan(Duration delay) {
+        return active.stream().anyMatch(fault -> fault.kind() != FaultKind.DELAY)
+                || delayMean().minus(LinkSettings.RELIABLE.delayMean()).compareTo(delay) > 0;
+    }
+
     /** Sets the whole network from the faults under way: faults overlap, and the end of one does not end the others. */
     private void apply() {
         network.use(LinkSettings.RELIABLE

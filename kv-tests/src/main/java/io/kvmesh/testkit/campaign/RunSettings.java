@@ -61,6 +61,10 @@ record RunSettings(
     private static final int KEYS_REPAIRED_FACTOR = 4;
 
     private static final Duration RACE_TIME = Duration.ofSeconds(12);
+    private static final Duration CONTENTION_TIME = Duration.ofSeconds(40);
+    /** A call takes a dozen messages in a row at worst, and single delays are several times their mean. */
+    private static final int SMALL_DELAYS_PER_TIMEOUT = 100;
+
     private static final Duration RACE_REPAIR_TIME = Duration.ofMillis(200);
 
     RunSettings {
@@ -181,12 +185,14 @@ record RunSettings(
                 upkeep);
     }
 
-    /** A small ring with three copies, and little else to do than the races. */
+    /** A small ring with three copies or five, and little else to do than the races. */
     private RunSettings withRaces(RandomSource random, Scenario scenario) {
         boolean losesPower = scenario.always().contains(FaultKind.POWER_LOSS);
+        boolean isContention = scenario.equals(Scenario.CONTENTION);
+        int copies = isContention && random.chance(0.25) ? REPLICAS_MAX : 3;
         return new RunSettings(
-                (scenario.always().contains(FaultKind.LEAVE) ? 4 : 3) + (random.chance(0.25) ? 1 : 0),
-                3,
+                copies + (scenario.always().contains(FaultKind.LEAVE) ? 1 : 0) + (random.chance(0.25) ? 1 : 0),
+                copies,
                 1 << random.nextInt(2),
                 vnodes,
                 Math.max(memtableBytes, MEMTABLE_BYTES_REPAIRED_MAX),
@@ -204,11 +210,13 @@ record RunSettings(
                 Duration.ofMillis(100),
                 readShare,
                 deleteShare,
-                RACE_TIME,
+                isContention ? CONTENTION_TIME : RACE_TIME,
                 syncTime,
                 compaction,
                 Duration.ofHours(1),
-                Duration.ofMillis(2L << random.nextInt(4)),
+                isContention
+                        ? smallDelayMax().dividedBy(1L << random.nextInt(4))
+                        : Duration.ofMillis(2L << random.nextInt(4)),
                 new Upkeep(
                         random.chance(0.5),
                         scenario.repairs() ? RACE_REPAIR_TIME : Duration.ZERO,
@@ -332,6 +340,11 @@ record RunSettings(
     /** In every other run the members are in two data centres by turns, between which writes are carried. */
     String dataCenterOf(int member, long seed) {
         return (seed & member & 1) == 0 ? "east" : "west";
+    }
+
+    /** The greatest mean delay of a frame that is no reason for a call to time out. */
+    Duration smallDelayMax() {
+        return operationTimeout.dividedBy(SMALL_DELAYS_PER_TIMEOUT);
     }
 
     /** N: how many replicas each key has. */

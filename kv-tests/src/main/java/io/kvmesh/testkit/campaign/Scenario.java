@@ -89,6 +89,20 @@ record Scenario(
                     FaultKind.ISOLATION)
             .withRepairs();
 
+    static final Scenario ATOMIC_CLOCKS = racing(
+            "atomic-clocks",
+            "such races, while members restart with clocks that are late or ahead",
+            Set.of(FaultKind.CLOCK_WRONG_AT_RESTART, FaultKind.ONE_WAY),
+            FaultKind.ISOLATION);
+
+    static final Scenario CONTENTION = new Scenario(
+            "contention",
+            "such races on a healthy mesh, and then with one member down: no call may fail",
+            EnumSet.of(FaultKind.KILL, FaultKind.STOP),
+            Set.of(),
+            false,
+            true);
+
     /** Its faults are those of {@link Errands}, and of no plan. */
     static final Scenario ERRANDS =
             of("errands", "large maps; rolling restarts, restores, older copies, a second ring");
@@ -107,11 +121,14 @@ record Scenario(
     private static final List<Scenario> RACES = List.of(ATOMIC, ATOMIC_POWER, ATOMIC_MEMBERS, ATOMIC_REPAIR);
     private static final List<Scenario> WITHOUT_REPAIRS =
             List.of(CALM, NETWORK, PROCESSES, POWER, VOTES, DISKS, LOSSES, CLOCKS, EVERYTHING, TABLES, MEMBERS);
-    private static final List<Scenario> ALL = Stream.of(WITHOUT_REPAIRS, List.of(REPAIR, ERRANDS, PAIR, LEASES), RACES)
+    private static final List<Scenario> ALL = Stream.of(
+                    WITHOUT_REPAIRS, List.of(REPAIR, ERRANDS, PAIR, LEASES), RACES, List.of(ATOMIC_CLOCKS, CONTENTION))
             .flatMap(List::stream)
             .toList();
     private static final double LEASES_SHARE = 0.1;
     private static final double RACES_SHARE = 0.2;
+    private static final double CONTENTION_SHARE = 0.06;
+    private static final double ATOMIC_CLOCKS_SHARE = 0.03;
     private static final double ERRANDS_SHARE = 0.04;
     private static final double PAIR_SHARE = 0.08;
     private static final double REPAIRS_SHARE = 0.1;
@@ -144,8 +161,31 @@ record Scenario(
         return ALL;
     }
 
+    /** Whether all its faults are those of a {@link FaultPlan}. */
+    boolean followsPlan() {
+        return !equals(ERRANDS) && !equals(PAIR);
+    }
+
+    /**
+     * The share of its runs in which functions take seconds. Such a run has few calls, so most races among faults do
+     * without. The scenarios without a plan time their steps by the operation timeout.
+     */
+    double longFunctionsShare() {
+        if (!followsPlan()) {
+            return 0;
+        }
+        return races && !equals(CONTENTION) ? 0.2 : 0.6;
+    }
+
     /** The one of a seed for which none is given. */
     static Scenario draw(RandomSource random) {
+        Scenario common = drawCommon(random);
+        return random.chance(CONTENTION_SHARE)
+                ? CONTENTION
+                : random.chance(ATOMIC_CLOCKS_SHARE) ? ATOMIC_CLOCKS : common;
+    }
+
+    private static Scenario drawCommon(RandomSource random) {
         Scenario drawn = WITHOUT_REPAIRS.get(random.nextInt(WITHOUT_REPAIRS.size()));
         if (random.chance(REPAIRS_SHARE)) {
             return REPAIR;

@@ -211,14 +211,17 @@ final class SeedRun {
         Nemesis faults = new Nemesis(cluster, settings, plan, newcomers, random.split());
         Repairs repairs =
                 new Repairs(cluster, settings, scenario.races() ? AtomicCallers.MAP : Callers.MAP, random.split());
-        AtomicCallers changes =
-                new AtomicCallers(cluster, scenario.races(), !plan.has(FaultKind.CLOCK_JUMP), avoided, random.split());
+        AtomicCallers changes = new AtomicCallers(cluster, scenario, plan.keepsClocksClose(), avoided, random.split());
         callers = load;
         nemesis = faults;
         MissedWrites hints = new MissedWrites(cluster, plan, settings);
-        if (hints.isPossible() && !hasErrands() && crew == null) {
+        if (hints.isPossible() && scenario.followsPlan()) {
             // Or else what a lost hint would have brought is written once more before anybody looks.
             cluster.loop().after(settings.faultTime().minus(HINTS_ONLY_TIME), load::stop);
+        }
+        StablePeriods stable = new StablePeriods(cluster, faults::wasFaultActive, () -> faults.stopping() >= 0);
+        if (scenario.followsPlan()) {
+            stable.start();
         }
         load.start();
         changes.start();
@@ -243,6 +246,8 @@ final class SeedRun {
             faults.awaitOneRing();
             cluster.settle();
         }
+        changes.awaitEnd();
+        judgeStableCalls(stable.stop(), load, changes);
         // Who was away for longer than gc grace is compared first, which takes its time on slow disks.
         cluster.loop().runUntil(this::allAnswerReads, REPAIR_LIMIT);
         load.giveUpOnTheDead();
@@ -250,7 +255,7 @@ final class SeedRun {
         if (faults.hurtTables()) {
             awaitRepair(faults, load, keys);
         }
-        if (!hasErrands() && crew == null) {
+        if (scenario.followsPlan()) {
             add(
                     MissedWrites.CHECKER,
                     hints.find(load.history(), EndStates.replicasOf(cluster, keys), faults.departures()));
@@ -259,6 +264,15 @@ final class SeedRun {
             add(Repairs.CHECKER, Judgement.ofRun(repairs.finish(load, keys)));
         }
         return conclude(load, faults, changes, keys);
+    }
+
+    private void judgeStableCalls(List<StablePeriods.Period> periods, Callers load, AtomicCallers changes) {
+        NoCallIsUnknownOrStarved checker =
+                new NoCallIsUnknownOrStarved(periods, settings.replicas(), settings.operationTimeout());
+        add(
+                NoCallIsUnknownOrStarved.CHECKER,
+                checker.judge(NoCallIsUnknownOrStarved.callsOf(load.history()), List.of())
+                        .plus(changes.judge(checker)));
     }
 
     /** Reads all keys a last time, and stops the members. */

@@ -1,6 +1,7 @@
 package io.kvmesh.testkit.history;
 
 import java.util.List;
+import java.util.stream.Stream;
 
 /**
  * What one checker found in one run, and how much it looked at. Immutable.
@@ -21,5 +22,13 @@ public record Judgement(int judged, int undecided, List<Violation> violations) {
     /** The judgement of a run as one case. */
     public static Judgement ofRun(List<Violation> violations) {
         return new Judgement(1, 0, violations);
+    }
+
+    /** The cases and violations of both. */
+    public Judgement plus(Judgement other) {
+        return new Judgement(
+                judged + other.judged,
+                undecided + other.undecided,
+                Stream.concat(violations.stream(), other.violations.stream()).toList());
     }
 }
