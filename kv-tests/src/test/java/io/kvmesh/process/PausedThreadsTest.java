@@ -23,6 +23,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.CyclicBarrier;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -52,6 +53,8 @@ class PausedThreadsTest {
     private static final int KEYS_AT_ONCE = 2;
     /** The callers move on to new keys, since {@code putIfAbsent} races only for a key that has no value yet. */
     private static final int CALLS_PER_KEY = 60;
+
+    private static final Duration LOAD_TIME = Duration.ofMillis(200);
 
     private final RandomPauses pauses = new RandomPauses(Effort.seed());
     private final List<KvStore> stores = new CopyOnWriteArrayList<>();
@@ -85,7 +88,7 @@ class PausedThreadsTest {
     }
 
     @Test
-    void racingCallsAreLinearizable() throws Exception {
+    void racingCallsAreLinearizableAndNoneFails() throws Exception {
         Race race = new Race();
         long pausesBefore = pauses.count();
 
@@ -96,7 +99,29 @@ class PausedThreadsTest {
         assertThat(history.faults()).isEmpty();
         assertThat(history.counts().judged()).isEqualTo(race.keys.size());
         assertThat(pauses.count()).isGreaterThan(pausesBefore);
-        assertThat(race.failures).hasSizeLessThan(race.calls.get() / 10);
+        assertThat(race.failures).isEmpty();
+    }
+
+    @Test
+    void aSlowLoaderRunsOnceForTheCallersOfAllMembers() throws Exception {
+        List<KvMap<String, String>> maps =
+                IntStream.range(0, CALLERS).mapToObj(this::mapOf).toList();
+        for (int round = 0; round < Effort.times(2); round++) {
+            String key = "loaded" + round;
+            AtomicInteger runs = new AtomicInteger();
+            CyclicBarrier start = new CyclicBarrier(CALLERS);
+
+            List<String> values = inParallel(CALLERS, caller -> () -> {
+                start.await();
+                return maps.get(caller).computeIfAbsent(key, absent -> {
+                    RandomPauses.pause(LOAD_TIME.toNanos());
+                    return "run " + runs.incrementAndGet();
+                });
+            });
+
+            assertThat(runs).as("runs of the loader of " + key).hasValue(1);
+            assertThat(values).containsOnly("run 1");
+        }
     }
 
     private KvMap<String, String> mapOf(int caller) {
