@@ -88,6 +88,9 @@ final class ModelRun {
             }
         });
         cluster.runUntilQuiet();
+        if (calls().stream().anyMatch(call -> call.outcome == Call.Outcome.RUNNING)) {
+            throw new AssertionError("a call has no end");
+        }
         int racing = calls().size();
         heal();
         for (Call.Kind kind : List.of(Call.Kind.GET, Call.Kind.APPEND, Call.Kind.GET)) {

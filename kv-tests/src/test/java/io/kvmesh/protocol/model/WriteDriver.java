@@ -143,7 +143,11 @@ final class WriteDriver extends Driver implements WriteEffects {
     @Override
     public void evaluate(@Nullable Cell base, Version ballot) {
         member.later(cluster.scheduler.evaluationNanos(), () -> {
-            int min = cas().isInDoubt() && !isRepair(calls.get(0)) ? 0 : 1;
+            int min = cas().isInDoubt()
+                            && !isRepair(calls.get(0))
+                            && !calls.get(0).isWeak()
+                    ? 0
+                    : 1;
             List<String> found = new ArrayList<>();
             String value = Text.value(base);
             boolean writes = false;
