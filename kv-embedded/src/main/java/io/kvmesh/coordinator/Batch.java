@@ -13,7 +13,6 @@ import io.kvmesh.replica.KeyService;
 import io.kvmesh.runtime.Invariants;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
@@ -99,6 +98,7 @@ final class Batch implements WriteDriver.Client {
         QueuedCall<?> awaited;
 
         long dispatchedNanos;
+        boolean hasResults;
 
         Evaluation(@Nullable Cell base, Version ballot, boolean inDoubt, long beganNanos) {
             this.current = base;
@@ -307,6 +307,7 @@ final class Batch implements WriteDriver.Client {
             call.wrote = true;
         }
         evaluation.results.add(new Result<>(call, step));
+        evaluation.hasResults = true;
     }
 
     /** The caller of a call has stopped waiting. The others go on without it. */
@@ -346,7 +347,7 @@ final class Batch implements WriteDriver.Client {
     private void seal(Evaluation evaluation) {
         present = null;
         evaluations.add(evaluation);
-        if (!evaluation.inDoubt && evaluation.results.stream().allMatch(Objects::isNull)) {
+        if (!evaluation.inDoubt && !evaluation.hasResults) {
             queue.later(driver::abandon);
             end(Ending.DEFERRED);
             return;

@@ -228,7 +228,7 @@ public final class Coordinator implements Settler {
 
     /** Whether this member's copy is enough for a read, and has been a replica since that state of the ring. */
     private boolean answersAlone(int partition, RingEpoch since, ConsistencyLevel level) {
-        return ReplicaPlan.ofRead(context.view().get(), partition, level).isSatisfiedBy(context.self())
+        return context.plans().ofRead(context.view().get(), partition, level).isSatisfiedBy(context.self())
                 && context.replica().fence().admitRead(partition, since) == RingFence.Verdict.SERVED;
     }
 

@@ -8,7 +8,6 @@ import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.Version;
 import io.kvmesh.protocol.Machine;
-import io.kvmesh.protocol.Quorum;
 import io.kvmesh.protocol.Reply;
 import io.kvmesh.protocol.Request;
 import io.kvmesh.protocol.Round;
@@ -121,7 +120,9 @@ abstract class Driver extends EventLock implements Machine.Effects, ReplicaClien
     public final void send(int exchange, List<NodeId> to, Request request) {
         ReplicaClient client = exchange(exchange);
         KeyService.DiskAccess access = disk;
-        client.open |= Quorum.setOf(client.quorum().replicas(), to);
+        for (int i = 0; i < to.size(); i++) {
+            client.open |= client.quorum().bit(to.get(i));
+        }
         client.ended = false;
         if (request instanceof Request.Accept accept && accept.kind() == Request.Kind.WRITE_BACK) {
             context.readRepairs().add(to.size());

@@ -193,7 +193,7 @@ public final class ReadOperation extends Operation<Cell> {
 
         @Override
         ReplicaPlan newPlan() {
-            ReplicaPlan plan = ReplicaPlan.ofRead(context.view().get(), read.key.partition(), read.level);
+            ReplicaPlan plan = context.plans().ofRead(context.view().get(), read.key.partition(), read.level);
             return read.inBackground ? plan.requiringAll() : plan;
         }
 
@@ -214,7 +214,7 @@ public final class ReadOperation extends Operation<Cell> {
         /** This member first, then those near it, and last those that were slow. A hot key's replicas take turns. */
         private List<NodeId> order(ReplicaPlan plan, long nowNanos) {
             List<NodeId> near;
-            if (plan.targets().contains(context.self())) {
+            if ((plan.quorum().bit(context.self()) & plan.quorum().live()) != 0) {
                 near = plan.fromSelfOn();
             } else {
                 boolean isHot = context.replica().cache().hotKeys().isHot(map.id(), read.key);

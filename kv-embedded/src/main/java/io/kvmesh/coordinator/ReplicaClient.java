@@ -124,9 +124,10 @@ final class ReplicaClient implements FailureLog.Asker, Responder, MissedWrite.Wr
                         accept.kind(), accept.cell(), tableFor(accept.cell().version()));
             }
         }
-        boolean byClock = ballot.isByClock() && (isNewCell || request instanceof Request.Prepare);
-        // A quorum has promised the ballot of a proposal, so no clock is asked about it again.
-        byClock &= !(request instanceof Request.Accept accept && accept.kind() == Request.Kind.PROPOSAL);
+        // Replicas judge a timestamp by their clocks when they first meet it, and not in its later accepts.
+        boolean isFirstUse = request instanceof Request.Prepare
+                || (request instanceof Request.Accept accept && accept.kind() == Request.Kind.BLIND);
+        boolean byClock = isFirstUse && ballot.isByClock();
         KeyRequest full = new KeyRequest(
                 context.self(), plan.epoch(), key, sent, byClock, listener.wantsLease(), listener.turnFor(request));
         boolean local = to.contains(context.self());
@@ -236,7 +237,7 @@ final class ReplicaClient implements FailureLog.Asker, Responder, MissedWrite.Wr
         if (forwarding != null) {
             forwarding.onAnswered(from);
         }
-        acknowledged += reply.reply().equals(Reply.Voted.ACCEPTED) ? 1 : 0;
+        acknowledged += reply.reply() instanceof Reply.Voted voted && voted.vote() == Reply.Vote.ACCEPTED ? 1 : 0;
         listener.onReply(this, from, reply);
     }
 

@@ -14,6 +14,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
 import java.util.TreeMap;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -37,11 +38,15 @@ final class ReplicaPlan {
     private final List<NodeId> targets;
     private final StandIns standIns;
 
+    private final boolean hasMoreThanRequired;
+    private final boolean isPossible;
+
     /** See {@link Quorum#joint}. */
     private final boolean joint;
 
-    /** Null until it is asked for. Threads that race make the same. */
+    // Null until they are asked for. Threads that race make the same.
     private @Nullable Quorum quorum;
+    private @Nullable List<NodeId> fromSelfOn;
 
     /** @param replicas all that are asked if they are alive; those of the groups are among them */
     private ReplicaPlan(
@@ -59,6 +64,12 @@ final class ReplicaPlan {
         this.alive = onlyAlive(view, groups);
         this.targets = alive(view, replicas, alive);
         this.standIns = standIns;
+        int required = 0;
+        for (ReplicaGroup group : alive) {
+            required += group.required();
+        }
+        this.hasMoreThanRequired = required < targets.size();
+        this.isPossible = IntStream.range(0, alive.size()).allMatch(this::isPossible);
     }
 
     /** As the other one, of a write for which only replicas count. */
@@ -140,12 +151,7 @@ final class ReplicaPlan {
 
     /** Whether enough replicas are alive, or members that may stand in for those that are not. */
     boolean isPossible() {
-        for (int i = 0; i < alive.size(); i++) {
-            if (!isPossible(i)) {
-                return false;
-            }
-        }
-        return true;
+        return isPossible;
     }
 
     private boolean isPossible(int group) {
@@ -163,6 +169,11 @@ final class ReplicaPlan {
 
     StandIns standIns() {
         return standIns;
+    }
+
+    /** What tells this plan from others of the same view that have no fallbacks. */
+    List<Object> identity() {
+        return List.of(level, replicas, groups, joint);
     }
 
     /** This plan as the machines see it. */
@@ -183,11 +194,7 @@ final class ReplicaPlan {
 
     /** Whether there are targets that the level can do without. */
     boolean hasMoreThanRequired() {
-        int required = 0;
-        for (ReplicaGroup group : alive) {
-            required += group.required();
-        }
-        return required < targets.size();
+        return hasMoreThanRequired;
     }
 
     /** The same targets, of which each must answer. */
@@ -236,6 +243,15 @@ final class ReplicaPlan {
      * a member asks the same other one for most keys, its questions share frames, and each member is asked by as many.
      */
     List<NodeId> fromSelfOn() {
+        List<NodeId> known = fromSelfOn;
+        if (known == null) {
+            known = List.copyOf(sortedFromSelfOn());
+            fromSelfOn = known;
+        }
+        return known;
+    }
+
+    private List<NodeId> sortedFromSelfOn() {
         long self = view.self().value();
         List<NodeId> ordered = new ArrayList<>(targets);
         ordered.sort((one, other) -> isNear(one) != isNear(other)

@@ -2,7 +2,6 @@ package io.kvmesh.coordinator;
 
 import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.hint.HintedHandoff;
-import io.kvmesh.hint.StandIns;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
@@ -128,8 +127,9 @@ final class WriteDriver extends Driver implements WriteEffects {
     static ReplicaPlan plan(CoordinatorContext context, Key key, ConsistencyLevel level, boolean sloppy) {
         ClusterView view = context.view().get();
         HintedHandoff handoff = context.handoff();
-        StandIns fallbacks = handoff != null && sloppy ? handoff.standIns(view, key.partition(), level) : StandIns.NONE;
-        return ReplicaPlan.ofWrite(view, key.partition(), level, fallbacks);
+        return handoff != null && sloppy
+                ? ReplicaPlan.ofWrite(view, key.partition(), level, handoff.standIns(view, key.partition(), level))
+                : context.plans().ofWrite(view, key.partition(), level);
     }
 
     @Override

@@ -21,4 +21,15 @@ public record MapId(long value) implements Comparable<MapId> {
     public String toString() {
         return String.format("%016x", value);
     }
+
+    // Written out: the generated methods of a record are slow until the JIT has compiled their method handles.
+    @Override
+    public boolean equals(Object other) {
+        return other instanceof MapId that && value == that.value;
+    }
+
+    @Override
+    public int hashCode() {
+        return Long.hashCode(value);
+    }
 }

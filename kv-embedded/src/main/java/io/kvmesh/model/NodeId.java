@@ -27,4 +27,15 @@ public record NodeId(long value) implements Comparable<NodeId> {
     public String toString() {
         return HexFormat.of().toHexDigits(value);
     }
+
+    // Written out: the generated methods of a record are slow until the JIT has compiled their method handles.
+    @Override
+    public boolean equals(Object other) {
+        return other instanceof NodeId that && value == that.value;
+    }
+
+    @Override
+    public int hashCode() {
+        return Long.hashCode(value);
+    }
 }

@@ -19,4 +19,15 @@ public record RingEpoch(long lineage, long number) {
     public String toString() {
         return number + " of ring " + Long.toHexString(lineage);
     }
+
+    // Written out: the generated methods of a record are slow until the JIT has compiled their method handles.
+    @Override
+    public boolean equals(Object other) {
+        return other instanceof RingEpoch that && lineage == that.lineage && number == that.number;
+    }
+
+    @Override
+    public int hashCode() {
+        return 31 * Long.hashCode(lineage) + Long.hashCode(number);
+    }
 }

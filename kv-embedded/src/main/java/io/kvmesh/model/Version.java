@@ -42,4 +42,15 @@ public record Version(long timestampMicros, NodeId origin) implements Comparable
     public String toString() {
         return timestampMicros + "@" + origin;
     }
+
+    // Written out: the generated methods of a record are slow until the JIT has compiled their method handles.
+    @Override
+    public boolean equals(Object other) {
+        return other instanceof Version that && timestampMicros == that.timestampMicros && origin.equals(that.origin);
+    }
+
+    @Override
+    public int hashCode() {
+        return 31 * Long.hashCode(timestampMicros) + origin.hashCode();
+    }
 }

@@ -28,6 +28,9 @@ final class KeyRecord {
 
     long usedNanos;
 
+    /** Whether it is among the recent records of {@link KeyRecords}. */
+    boolean isRecent;
+
     KeyRecord(AppliedTable table) {
         this.table = table;
     }

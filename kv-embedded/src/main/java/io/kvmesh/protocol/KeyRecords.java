@@ -22,7 +22,7 @@ final class KeyRecords {
     /** A retained record is evicted this long after its last use, which is longer than an operation takes. */
     static final long RETAINED_NANOS = TimeUnit.SECONDS.toNanos(20);
 
-    /** Both in the order of their last use. */
+    /** Both in the order of entry. A record that is used again moves from the second to the first. */
     private final LinkedHashMap<KeyOfMap, KeyRecord> recent = new LinkedHashMap<>();
 
     private final LinkedHashMap<KeyOfMap, KeyRecord> retained = new LinkedHashMap<>();
@@ -41,12 +41,17 @@ final class KeyRecords {
     /** Adds a record, or notes a use of it. May evict others. */
     void use(KeyOfMap key, KeyRecord used, long nowNanos) {
         used.usedNanos = nowNanos;
-        if (recent.remove(key) == null && !retained.isEmpty()) {
+        if (used.isRecent) {
+            return;
+        }
+        used.isRecent = true;
+        if (!retained.isEmpty()) {
             retained.remove(key);
         }
         recent.put(key, used);
         if (recent.size() > RECENT_MAX) {
             Map.Entry<KeyOfMap, KeyRecord> eldest = removeEldest(recent);
+            eldest.getValue().isRecent = false;
             if (eldest.getValue().contended || eldest.getValue().isPromiseOpen()) {
                 retained.put(eldest.getKey(), eldest.getValue());
             } else {

@@ -4,21 +4,29 @@ import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.runtime.Invariants;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 
 /**
  * The replicas of one key under one state of the ring, and how many of them a consistency level needs. Immutable.
  *
- * <p>A set of replicas is a {@code long} in which bit {@code i} stands for {@code replicas.get(i)}.
- *
- * @param replicas live or not, at most 64
- * @param live the replicas that get requests
- * @param groups each of which must be satisfied: one for each data centre that counts, and for each of two rings
- * @param joint whether the groups belong to two configurations, as while the ring changes
- * @param sloppy whether a fallback member counts in the place of a replica
+ * <p>A set of replicas is a {@code long} in which bit {@code i} stands for {@code replicas().get(i)}.
  */
-public record Quorum(
-        RingEpoch epoch, List<NodeId> replicas, long live, List<Group> groups, boolean joint, boolean sloppy) {
+public final class Quorum {
+    /** With up to so many replicas, the lists of all sets are made once. */
+    private static final int LISTED_REPLICAS_MAX = 3;
+
+    private final RingEpoch epoch;
+    private final List<NodeId> replicas;
+    private final long[] ids;
+    private final long live;
+    private final Group[] groups;
+    private final boolean joint;
+    private final boolean sloppy;
+    private final long voters;
+    private final boolean isMajority;
+    private final List<List<NodeId>> lists = new ArrayList<>();
+
     /** Replicas of which {@code required} must answer. */
     public record Group(long members, int required) {
         private int count(long set) {
@@ -35,36 +43,89 @@ public record Quorum(
         }
     }
 
-    public Quorum {
+    /**
+     * Describes the replicas of a key.
+     *
+     * @param replicas live or not, at most 64
+     * @param live the replicas that get requests
+     * @param groups each of which must be satisfied: one for each data centre that counts, and for each of two rings
+     * @param joint whether the groups belong to two configurations, as while the ring changes
+     * @param sloppy whether a fallback member counts in the place of a replica
+     */
+    public Quorum(
+            RingEpoch epoch, List<NodeId> replicas, long live, List<Group> groups, boolean joint, boolean sloppy) {
         Invariants.check(replicas.size() <= Long.SIZE, "a key has at most 64 replicas");
         Invariants.check(!groups.isEmpty(), "a quorum has a group");
+        this.epoch = epoch;
+        this.replicas = replicas;
+        this.ids = new long[replicas.size()];
+        Arrays.setAll(ids, i -> replicas.get(i).value());
+        this.live = live;
+        this.groups = groups.toArray(new Group[0]);
+        this.joint = joint;
+        this.sloppy = sloppy;
+        long members = 0;
+        boolean intersects = !sloppy;
+        for (Group group : this.groups) {
+            members |= group.members;
+            intersects &= 2 * group.required > group.size();
+        }
+        this.voters = members;
+        this.isMajority = intersects;
+        for (long set = 0; replicas.size() <= LISTED_REPLICAS_MAX && set < 1L << replicas.size(); set++) {
+            lists.add(List.copyOf(list(set)));
+        }
     }
 
     /** The set of those among {@code replicas} that are in {@code some}. */
     public static long setOf(List<NodeId> replicas, List<NodeId> some) {
         long set = 0;
-        for (int i = 0; i < some.size(); i++) {
-            set |= bit(replicas, some.get(i));
+        for (int i = 0; i < replicas.size(); i++) {
+            set |= some.contains(replicas.get(i)) ? 1L << i : 0;
         }
         return set;
     }
 
-    private static long bit(List<NodeId> replicas, NodeId replica) {
-        for (int i = 0; i < replicas.size(); i++) {
-            if (replicas.get(i).value() == replica.value()) {
+    public RingEpoch epoch() {
+        return epoch;
+    }
+
+    public List<NodeId> replicas() {
+        return replicas;
+    }
+
+    public long live() {
+        return live;
+    }
+
+    public List<Group> groups() {
+        return List.of(groups);
+    }
+
+    public boolean joint() {
+        return joint;
+    }
+
+    public boolean sloppy() {
+        return sloppy;
+    }
+
+    /** The set of one replica; empty if the member is no replica. */
+    public long bit(NodeId replica) {
+        long id = replica.value();
+        for (int i = 0; i < ids.length; i++) {
+            if (ids[i] == id) {
                 return 1L << i;
             }
         }
         return 0;
     }
 
-    /** The set of one replica; empty if the member is no replica. */
-    public long bit(NodeId replica) {
-        return bit(replicas, replica);
-    }
-
     /** The members of a set, in the order of the ring. */
     public List<NodeId> list(long set) {
+        if (set >= 0 && set < lists.size()) {
+            return lists.get((int) set);
+        }
         List<NodeId> members = new ArrayList<>(Long.bitCount(set));
         for (long left = set; left != 0; left &= left - 1) {
             members.add(replicas.get(Long.numberOfTrailingZeros(left)));
@@ -74,10 +135,6 @@ public record Quorum(
 
     /** The replicas that count for the level. */
     public long voters() {
-        long voters = 0;
-        for (Group group : groups) {
-            voters |= group.members;
-        }
         return voters;
     }
 
@@ -93,12 +150,7 @@ public record Quorum(
 
     /** Whether the level needs a majority of every group, so that any two quorums intersect. */
     public boolean isMajority() {
-        for (Group group : groups) {
-            if (2 * group.required <= group.size()) {
-                return false;
-            }
-        }
-        return !sloppy;
+        return isMajority;
     }
 
     /** Whether the set is a majority of every group, whatever the level needs. */
@@ -126,12 +178,12 @@ public record Quorum(
      * configurations is not, since a reader may still use the other one alone.
      */
     boolean isUnreadableWithout(long set) {
-        return joint ? isBlockedBy(set) : groups.stream().anyMatch(group -> group.isBlockedBy(set));
+        return joint ? isBlockedBy(set) : Arrays.stream(groups).anyMatch(group -> group.isBlockedBy(set));
     }
 
     /** Whether some group has two replicas, of which either may come to serve alone with what it has. */
     boolean hasPair() {
-        return groups.stream().anyMatch(group -> group.size() == 2);
+        return Arrays.stream(groups).anyMatch(group -> group.size() == 2);
     }
 
     /** The first replicas of an order that complete a quorum together with {@code have}; none of {@code skipped}. */

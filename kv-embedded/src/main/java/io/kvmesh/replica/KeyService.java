@@ -91,7 +91,7 @@ public final class KeyService {
     private @Nullable KeyReply read(KeyRequest request, boolean withTable, ReadLeases.Grant lease, boolean mayBlock) {
         MapId map = request.key().map();
         Key key = request.key().key();
-        if (request.request().equals(Request.READ_VERSION)) {
+        if (request.request() instanceof Request.Read read && !read.withValue()) {
             Version version = mayBlock ? engine.readVersion(map, key) : engine.readVersionResident(map, key);
             return StorageEngine.needsDisk(version)
                     ? null
