@@ -122,7 +122,8 @@ final class KeyQueues implements PaxosRepair {
     @Nullable
     Turn newTurn(QueuedCall<?> call) {
         ClusterView view = call.context.view().get();
-        return newTurn(call.context, call.context.plans().ofWrite(view, call.key.key().partition(), call.level));
+        return newTurn(
+                call.context, call.context.plans().ofWrite(view, call.key.key().partition(), call.level));
     }
 
     /** The arbiter is the first live replica that counts for the level, knows of turns, and has not been silent. */

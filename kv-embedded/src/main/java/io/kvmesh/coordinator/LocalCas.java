@@ -13,6 +13,7 @@ import io.kvmesh.storage.SeenCell;
 import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.storage.WriteCallback;
 import java.util.Objects;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -38,7 +39,7 @@ final class LocalCas<R> extends UpdateOperation<R> implements WriteCallback {
     /** Whether the call waits for the turn or a thread, or runs its update. That time does not count. */
     private volatile boolean isComputing = true;
 
-    private volatile int runs;
+    private final AtomicInteger runs = new AtomicInteger();
 
     /** What the caller learns once the write is acknowledged. */
     private volatile @Nullable Step<R> step;
@@ -83,7 +84,7 @@ final class LocalCas<R> extends UpdateOperation<R> implements WriteCallback {
             if (turns.bypass(this)) {
                 isQueued = false;
                 dispatch(this::run);
-            } else if (isQueued && runs == 0) {
+            } else if (isQueued && runs.get() == 0) {
                 awaitBypass();
             }
         });
@@ -100,7 +101,7 @@ final class LocalCas<R> extends UpdateOperation<R> implements WriteCallback {
 
     /** Whether a write has gone ahead of this call's function before. */
     boolean isRerunning() {
-        return runs > 1;
+        return runs.get() > 1;
     }
 
     private void run() {
@@ -127,7 +128,7 @@ final class LocalCas<R> extends UpdateOperation<R> implements WriteCallback {
             SeenCell seen = engine.see(key.map(), key.key());
             Step<R> next = computedFor(seen.cell());
             if (next == null) {
-                runs = runs + 1;
+                runs.incrementAndGet();
                 next = compute(seen.cell());
             }
             if (!next.writes()) {

@@ -8,7 +8,7 @@ import java.util.concurrent.atomic.AtomicReferenceArray;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
-/** Keeps the {@link ReplicaPlan}s of the present view, so that a call on a stable ring makes none. Safe for any thread. */
+/** Caches the {@link ReplicaPlan}s of the present view, so that a call on a stable ring makes none. Thread-safe. */
 final class ReplicaPlans {
     private static final int LEVELS = ConsistencyLevel.values().length;
 
@@ -72,7 +72,10 @@ final class ReplicaPlans {
         }
 
         private ReplicaPlan add(
-                AtomicReferenceArray<@Nullable ReplicaPlan> plans, int partition, ConsistencyLevel level, boolean isRead) {
+                AtomicReferenceArray<@Nullable ReplicaPlan> plans,
+                int partition,
+                ConsistencyLevel level,
+                boolean isRead) {
             ReplicaPlan made = make(view, partition, level, isRead);
             ReplicaPlan plan = distinct.computeIfAbsent(made.identity(), same -> made);
             plans.set(partition, plan);

@@ -10,7 +10,11 @@ import org.jspecify.annotations.Nullable;
  */
 @FunctionalInterface
 public interface Update<R> {
-    /** @param cell null if the key has none; it may be a tombstone, or expired */
+    /**
+     * Decides what to do with the key.
+     *
+     * @param cell null if the key has none; it may be a tombstone, or expired
+     */
     Step<R> apply(@Nullable Cell cell);
 
     /**

@@ -93,10 +93,11 @@ abstract class UpdateOperation<R> extends KeyOperation<R> {
             return null;
         }
         Cell living = context.living(cell);
-        boolean isSame = last.input() == null || living == null
-                ? last.input() == null && living == null
-                : Arrays.equals(last.input().value(), living.value());
-        return isSame ? last.step() : null;
+        Cell input = last.input();
+        if (input == null || living == null) {
+            return (input == null && living == null) ? last.step() : null;
+        }
+        return Arrays.equals(input.value(), living.value()) ? last.step() : null;
     }
 
     /**

@@ -111,7 +111,11 @@ public final class Acceptor {
             if (record != null && table != null && table.ballot().equals(version)) {
                 record.table = AppliedTable.better(record.table, table);
             }
-            return Reply.Voted.ACCEPTED;
+            // A copy may have brought the cell past a forgotten promise, so it gives its coordinator no vote (I1).
+            boolean isVote = request.kind() == Request.Kind.BLIND || request.kind() == Request.Kind.PROPOSAL;
+            return isVote && isBelowFloor(key, version)
+                    ? new Reply.Voted(Reply.Vote.UNSURE, Version.max(stored, promiseOf(key, record)))
+                    : Reply.Voted.ACCEPTED;
         }
         Version promise = promiseOf(key, record);
         boolean isPreempted = request.kind() != Request.Kind.CHOSEN && promise.isNewerThan(version);
@@ -202,7 +206,7 @@ public final class Acceptor {
      * Step 3: whether a copy of this version may be stored. The driver calls {@link #copied} if it stores it.
      *
      * <p>The copy passes the floor. That is safe if a majority has had the cell, or if it comes from the replica that
-     * this one replaces. Any other copy needs {@link #admitUnconfirmedCopy}.
+     * this one replaces. "Limits" in docs/protocol.md says what any other copy can do.
      */
     public Copy admitCopy(KeyOfMap key, Version version, long nowNanos) {
         KeyRecord record = records.find(key);
@@ -219,13 +223,9 @@ public final class Acceptor {
         return record.blockedCopies == 2 ? Copy.STALLED : Copy.BLOCKED;
     }
 
-    /**
-     * As {@link #admitCopy}, for a cell that may not be chosen. Below the floor such a copy could complete a majority
-     * against a promise that was evicted, lost in a restart or inherited (I1), so the key needs a Paxos repair.
-     */
-    public Copy admitUnconfirmedCopy(KeyOfMap key, Version version, long nowNanos) {
-        Copy verdict = admitCopy(key, version, nowNanos);
-        return promiseOf(key, null).isNewerThan(version) ? Copy.STALLED : verdict;
+    /** Whether a promise that was evicted, lost in a restart or inherited may be above a version. */
+    public boolean isBelowFloor(KeyOfMap key, Version version) {
+        return promiseOf(key, null).isNewerThan(version);
     }
 
     private static boolean forbids(KeyRecord record, Version version) {
@@ -287,9 +287,6 @@ public final class Acceptor {
     /**
      * A new replica rejects all ballots up to the highest one that its source has promised, and lacks their tables. The
      * driver has to cover that timestamp by the bound on disk.
-     *
-     * <p>A cell that the new replica accepted earlier may lie below those promises. Unless the sources have it too, it
-     * needs {@link #admitUnconfirmedCopy} before the new ring serves alone.
      */
     public void inherit(int partition, long highestPromiseMicros) {
         floorsMicros = raise(floorsMicros, partition, highestPromiseMicros);

@@ -52,7 +52,11 @@ public final class KeyService {
         this.replica = replica;
     }
 
-    /** @param withTable whether the reply to a read is to carry the table of a proposal's cell */
+    /**
+     * Answers one request.
+     *
+     * @param withTable whether the reply to a read is to carry the table of a proposal's cell
+     */
     public void serve(KeyRequest request, boolean withTable, DiskAccess disk, Responder responder) {
         if (request.request() instanceof Request.Accept) {
             replica.accept(request, responder);

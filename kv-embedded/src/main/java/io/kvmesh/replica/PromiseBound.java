@@ -134,6 +134,22 @@ public final class PromiseBound {
         }
     }
 
+    /** Saves, in the background, a bound that covers promises which this replica has taken over from another one. */
+    public void inherit(long promisedMicros) {
+        // In the general bound a far-future promise would force all keys to follow it after a restart.
+        if (promisedMicros == Long.MIN_VALUE || clock.isTooFarAhead(promisedMicros)) {
+            return;
+        }
+        use(promisedMicros);
+        synchronized (this) {
+            if (wanted.allMicros() >= promisedMicros) {
+                return;
+            }
+            wanted = wanted.withAll(plus(promisedMicros, LEAD_MICROS_MIN));
+        }
+        scheduleSave();
+    }
+
     private synchronized @Nullable KvException enqueue(Waiter waiter) {
         if (state == State.NEW) {
             return new UnavailableException("this member is starting, and promises no ballot yet");

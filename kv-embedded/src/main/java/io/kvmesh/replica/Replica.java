@@ -389,6 +389,10 @@ public final class Replica {
             }
             return null;
         });
+        PromiseBound given = bound;
+        if (given != null) {
+            given.inherit(horizonMicros);
+        }
     }
 
     /**

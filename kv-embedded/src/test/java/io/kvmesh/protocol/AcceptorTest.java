@@ -129,13 +129,32 @@ class AcceptorTest {
     }
 
     @Test
-    void anUnconfirmedCopyNeverPassesTheFloor() {
+    void aCopyAsksForARepairOnceSoThatThePromiseCanLapse() {
         prepare(KEY, 21);
+        acceptor.admitCopy(KEY, version(20), 0);
+        assertThat(acceptor.admitCopy(KEY, version(20), 0)).isEqualTo(Acceptor.Copy.STALLED);
 
-        assertThat(acceptor.admitUnconfirmedCopy(KEY, version(20), 0)).isEqualTo(Acceptor.Copy.BLOCKED);
-        assertThat(acceptor.admitUnconfirmedCopy(KEY, version(20), KeyRecords.RETAINED_NANOS + 1))
-                .isEqualTo(Acceptor.Copy.STALLED);
-        assertThat(acceptor.admitUnconfirmedCopy(KEY, version(22), 0)).isEqualTo(Acceptor.Copy.ADMITTED);
+        assertThat(acceptor.admitCopy(KEY, version(20), 0)).isEqualTo(Acceptor.Copy.BLOCKED);
+        assertThat(acceptor.admitCopy(KEY, version(20), 0)).isEqualTo(Acceptor.Copy.BLOCKED);
+    }
+
+    @Test
+    void aCopyThatPassedTheFloorGivesItsCoordinatorNoVote() {
+        acceptor.raiseFloor(21);
+        acceptor.copied(KEY, version(20));
+        Request.Accept own = new Request.Accept(Request.Kind.BLIND, Cell.tombstone(version(20)), null);
+
+        assertThat(acceptor.accept(KEY, own, version(20), 0).vote()).isEqualTo(Reply.Vote.UNSURE);
+    }
+
+    @Test
+    void onlyOpenPromisesNeedABoundAtAClose() {
+        prepare(KEY, 21);
+        assertThat(acceptor.highestOpenPromiseMicros()).isEqualTo(21);
+
+        Request.Accept proposal = new Request.Accept(Request.Kind.PROPOSAL, Cell.tombstone(version(21)), null);
+        acceptor.accept(KEY, proposal, Version.NONE, 0);
+        assertThat(acceptor.highestOpenPromiseMicros()).isEqualTo(Long.MIN_VALUE);
     }
 
     @Test

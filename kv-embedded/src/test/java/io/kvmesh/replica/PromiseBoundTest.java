@@ -98,6 +98,15 @@ class PromiseBoundTest {
     }
 
     @Test
+    void inheritedPromisesOutlastARestartUnlessTheyLieFarAhead() {
+        bound.inherit(now);
+        bound.inherit(future);
+        save();
+        bound.close(store, Long.MAX_VALUE);
+        assertThat(stored().allMicros()).isEqualTo(now);
+    }
+
+    @Test
     void closingKeepsTheBoundsOfEarlierRuns() {
         long past = now - 10 * LEAD_MICROS;
         promise(KEY, past);

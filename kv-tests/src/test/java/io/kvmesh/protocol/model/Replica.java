@@ -100,9 +100,9 @@ final class Replica {
                 || (confirmed && Version.of(cell).equals(version))) {
             return Acceptor.Copy.ADMITTED;
         }
-        return confirmed
-                ? acceptor.admitCopy(KEY, version, nowNanos())
-                : acceptor.admitUnconfirmedCopy(KEY, version, nowNanos());
+        Acceptor.Copy verdict = acceptor.admitCopy(KEY, version, nowNanos());
+        // Stricter than the library's repair, which lets such a copy pass: see "Limits" in docs/protocol.md.
+        return !confirmed && acceptor.isBelowFloor(KEY, version) ? Acceptor.Copy.STALLED : verdict;
     }
 
     private void store(Cell written, boolean chosen) {

@@ -1,0 +1,144 @@
+package io.kvmesh.simulation;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.kvmesh.api.KvMap;
+import io.kvmesh.testkit.SimCluster;
+import io.kvmesh.testkit.SimThread;
+import io.kvmesh.testkit.junit.KvSim;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
+
+/** Callers of one key are served in turn, across members, however long a function takes. */
+class TurnsTest {
+    private static final Duration LONG = Duration.ofSeconds(7);
+
+    private final AtomicInteger runs = new AtomicInteger();
+
+    @KvSim(members = 4, seeds = 2)
+    void aLoaderRunsOnceAndAllWaitersGetItsValue(SimCluster cluster) {
+        List<Long> got = new ArrayList<>();
+        for (int i = 0; i < 8; i++) {
+            KvMap<String, Long> map = map(cluster, i % 4);
+            cluster.member(i % 4).run("caller" + i, () -> got.add(map.computeIfAbsent("k", key -> slowly(42, LONG))));
+        }
+        cluster.join(Duration.ofMinutes(1));
+
+        assertThat(got).hasSize(8).containsOnly(42L);
+        assertThat(runs).hasValue(1);
+    }
+
+    /** The seeds differ in whether the member that dies is the arbiter too. */
+    @KvSim(members = 3, seeds = 4)
+    void anotherMemberTakesOverFromALoaderThatDies(SimCluster cluster) {
+        KvMap<String, Long> dying = map(cluster, 0);
+        KvMap<String, Long> waiting = map(cluster, 1);
+        List<Long> got = new ArrayList<>();
+        cluster.member(0).run("first", () -> dying.computeIfAbsent("k", key -> slowly(1, Duration.ofHours(1))));
+        cluster.runFor(Duration.ofMillis(100));
+        cluster.member(1).run("second", () -> got.add(waiting.computeIfAbsent("k", key -> slowly(2, Duration.ZERO))));
+        cluster.runFor(Duration.ofSeconds(3));
+        assertThat(got).isEmpty();
+
+        cluster.member(0).kill();
+        cluster.runFor(Duration.ofSeconds(2));
+
+        assertThat(got).containsExactly(2L);
+    }
+
+    @KvSim(members = 3, seeds = 2)
+    void membersAlternateInsteadOfOneFinishingFirst(SimCluster cluster) {
+        List<Integer> order = new ArrayList<>();
+        for (int i = 0; i < 12; i++) {
+            int member = i % 3;
+            KvMap<String, Long> map = map(cluster, member);
+            cluster.member(member).run("caller" + i, () -> {
+                map.compute("k", (key, old) -> slowly(old == null ? 1 : old + 1, Duration.ofMillis(900)));
+                order.add(member);
+            });
+        }
+        cluster.join(Duration.ofMinutes(1));
+
+        assertThat(map(cluster, 0).get("k")).isEqualTo(12);
+        assertThat(runs).hasValue(12);
+        assertThat(order.subList(0, 4)).contains(0, 1, 2);
+    }
+
+    @KvSim(members = 3, seeds = 2)
+    void endlessBlindWritesDoNotStarveASlowFunction(SimCluster cluster) {
+        KvMap<String, Long> computing = map(cluster, 0);
+        KvMap<String, Long> setting = map(cluster, 1);
+        List<Long> got = new ArrayList<>();
+        cluster.member(0).run("slow", () -> got.add(computing.compute("k", (key, old) -> slowly(-1, LONG))));
+        cluster.member(1).run("setter", () -> {
+            for (long i = 0; got.isEmpty(); i++) {
+                setting.set("k", i);
+                SimThread.sleep(Duration.ofMillis(1_500));
+            }
+        });
+        cluster.join(Duration.ofMinutes(1));
+
+        assertThat(got).containsExactly(-1L);
+        assertThat(runs.get()).isBetween(1, 3);
+    }
+
+    @KvSim(members = 3, seeds = 2)
+    void functionsThatUpdateEachOthersKeysDoNotDeadlock(SimCluster cluster) {
+        for (int i = 0; i < 2; i++) {
+            KvMap<String, Long> map = map(cluster, i);
+            String own = "k" + i;
+            String other = "k" + (1 - i);
+            cluster.member(i)
+                    .run(
+                            "caller" + i,
+                            () -> map.compute(own, (key, old) -> {
+                                SimThread.sleep(Duration.ofMillis(100));
+                                return map.computeIfAbsent(other, absent -> 7L);
+                            }));
+        }
+        cluster.join(Duration.ofSeconds(20));
+
+        assertThat(map(cluster, 2).get("k0")).isEqualTo(7);
+        assertThat(map(cluster, 2).get("k1")).isEqualTo(7);
+    }
+
+    @KvSim(members = 3, seeds = 2)
+    void aReadOfAValueThatHasJustExpiredDoesNotWaitForTheLoader(SimCluster cluster) {
+        KvMap<String, Long> map = map(cluster, 0);
+        KvMap<String, Long> reader = map(cluster, 1);
+        map.withTimeToLive(Duration.ofMillis(200)).set("k", 1L);
+        cluster.member(0).run("slow", () -> map.compute("k", (key, old) -> slowly(2, LONG)));
+        cluster.runFor(Duration.ofMillis(300));
+
+        long beganNanos = cluster.loop().nowNanos();
+        assertThat(reader.get("k")).isNull();
+        assertThat(Duration.ofNanos(cluster.loop().nowNanos() - beganNanos)).isLessThan(Duration.ofMillis(100));
+        cluster.join(Duration.ofMinutes(1));
+    }
+
+    @KvSim(members = 3, seeds = 1)
+    void whatAFunctionThrowsReachesItsCallerAndFreesTheTurn(SimCluster cluster) {
+        ArithmeticException thrown = new ArithmeticException("no funds");
+        CompletableFuture<Long> failing = map(cluster, 0).async().compute("k", (key, old) -> {
+            throw thrown;
+        });
+        cluster.runFor(Duration.ofMillis(50));
+
+        assertThatThrownBy(failing::join).cause().isSameAs(thrown);
+        assertThat(map(cluster, 1).merge("k", 1L, Long::sum)).isEqualTo(1);
+    }
+
+    private long slowly(long result, Duration time) {
+        runs.incrementAndGet();
+        SimThread.sleep(time);
+        return result;
+    }
+
+    private static KvMap<String, Long> map(SimCluster cluster, int member) {
+        return cluster.member(member).store().map("m", String.class, Long.class);
+    }
+}
