@@ -133,7 +133,8 @@ public final class Coordinator implements Settler {
             wroteLoosely = true;
         }
         Step<Void> write = value == null ? Step.write(null, null) : Step.write(value, null, timeToLiveMicros);
-        if (alone) {
+        // A level that needs more than one replica is refused below, as in a mesh that has too few.
+        if (alone && level.required(1) <= 1) {
             return writeAlone(map, key, write, level, awaited, deadlineNanos);
         }
         boolean sloppy = quorum == Quorum.SLOPPY || level == ConsistencyLevel.ANY;
