@@ -103,11 +103,11 @@ class TurnServiceTest {
     }
 
     @Test
-    void aWaitingMemberLearnsWhatIsAheadAndGetsTheTurnWithTheStoredVersion() {
+    void aWaitingMemberLearnsWhatIsAheadAndTheStoredVersionAndThenGetsTheTurn() {
         turns.send(KEY, new TurnTag(engine.nodeId(), 1, Claim.SLOW));
         assertThat(statuses).containsExactly(new Status(engine.nodeId(), KEY, 1, Claim.NONE, STORED));
         receive("00" + KEY_AND_TICKET + "02" + NONE);
-        assertThat(sent()).containsExactly("01" + KEY_AND_TICKET + "03" + NONE);
+        assertThat(sent()).containsExactly("01" + KEY_AND_TICKET + "03" + STORED_HEX);
 
         turns.send(KEY, new TurnTag(engine.nodeId(), 1, Claim.NONE));
         assertThat(sent()).containsExactly("01" + KEY_AND_TICKET + "00" + STORED_HEX);

@@ -120,7 +120,8 @@ class MutantsTest {
                         "    The disk answers a sync of a file at once and does nothing, as some disks do that have a"
                                 + " cache.",
                         "write-quorum-short",
-                        "    A write is content with one acknowledgement less than its level requires.");
+                        "    A write is content with one acknowledgement less than its level requires.",
+                        "    test WriteRepliesTest#twoOfThreeAreAQuorumAndOnlyThenAreHintsStored");
     }
 
     @ParameterizedTest
