@@ -407,7 +407,10 @@ final class Batch implements WriteDriver.Client {
                 boolean wrote = call.wrote;
                 Failure own = call.wroteEarlier ? failure.afterEarlierWrite() : failure;
                 // A slow function that has written nothing tries again when it returns.
-                if (!call.isOver && (!queue.isDetached(call) || (wrote && failure.mayHaveApplied()))) {
+                boolean triesAgain = queue.isDetached(call) && !(wrote && failure.mayHaveApplied());
+                // So does a call that only shared the batch with a write whose outcome is unknown.
+                triesAgain |= !wrote && failure.kind() == Failure.Kind.UNRESOLVED;
+                if (!call.isOver && !triesAgain) {
                     call.isOver = true;
                     queue.later(() -> call.fail(own, wrote || call.wroteEarlier));
                 }

@@ -20,6 +20,8 @@ record Failure(
         TIMEOUT,
         /** Replicas failed, and all of them because of their disks. */
         DISKS,
+        /** The replicas answer, but cannot tell whether an earlier proposal took effect. */
+        UNRESOLVED,
         OTHER
     }
 

@@ -242,7 +242,7 @@ final class WriteDriver extends Driver implements WriteEffects {
 
     @Override
     public void completeUnknown(String reason) {
-        report(Failure.Kind.OTHER, reason, (verb, what) -> overloaded(what, reason));
+        report(Failure.Kind.UNRESOLVED, reason, (verb, what) -> overloaded(what, reason));
     }
 
     @Override
