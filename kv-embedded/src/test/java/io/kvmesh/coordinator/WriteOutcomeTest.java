@@ -307,6 +307,47 @@ class WriteOutcomeTest {
         assertThat(messenger.takeSent()).extracting(Sent::verb).containsExactly(Verb.PROMISE, Verb.PROMISE);
     }
 
+    @Test
+    void aCallThatWroteNothingOutlivesTheUnknownOutcomeOfItsBatch() {
+        CoordinatorContext context = context(inTheWest());
+        KeyQueues queues = new KeyQueues(context.replica().turns(), clock, context.scheduler(), 1, TIMEOUT_NANOS);
+        look(context, queues);
+        Operation<Void> writer = queues.add(QueuedCall.<Void>conditional(
+                context,
+                MAP,
+                KEY,
+                ConsistencyLevel.QUORUM,
+                cell -> Step.write(new byte[] {7}, null),
+                UpdateOperation.Where.INLINE,
+                clock.monotonicNanos() + TIMEOUT_NANOS));
+        Operation<Cell> bystander = look(context, queues);
+        answerAll(new Reply.Promise(null, AppliedTable.EMPTY));
+        answerAll(new Reply.Promise(null, AppliedTable.EMPTY));
+
+        // One replica accepts the proposal. A rival overwrites it, and all replicas lose their tables.
+        Cell rival = Cell.of(new byte[] {8}, new Version((clock.wallMicros() + 100_000) | 1, ONE));
+        ReplyHandler votes = round(0);
+        messenger.takeSent();
+        written(votes, ONE);
+        Reply preempted = new Reply.Voted(Reply.Vote.PREEMPTED, rival.version());
+        List.of(TWO, THREE).forEach(replica -> votes.onReply(replica, RecordingMessenger.reply(preempted)));
+        Reply forgetful = new Reply.Promise(rival, AppliedTable.lost(rival.version()));
+        answerAll(forgetful);
+        assertThat(writer.failureNow()).isInstanceOf(WriteTimeoutException.class);
+        assertThat(bystander.isDone()).isFalse();
+
+        answerAll(forgetful);
+        assertThat(bystander.resultNow()).isEqualTo(rival);
+    }
+
+    /** Gives the same reply to each request of the newest round. */
+    private void answerAll(Reply reply) {
+        ReplyHandler newest = round(messenger.waiting().size() - 1);
+        for (Sent sent : messenger.takeSent()) {
+            newest.onReply(sent.to(), RecordingMessenger.reply(reply));
+        }
+    }
+
     /** Starts a conditional call that changes nothing. */
     private Operation<Cell> look(CoordinatorContext context, KeyQueues queues) {
         long deadlineNanos = clock.monotonicNanos() + TIMEOUT_NANOS;
