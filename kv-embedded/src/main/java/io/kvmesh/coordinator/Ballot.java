@@ -38,7 +38,7 @@ record Ballot(Version version, boolean isByClock, long clockOffsetMicros) {
         }
         boolean isByClock = stampMicros > above.timestampMicros();
         if (!isByClock) {
-            stampMicros = context.stampsAbove()
+            stampMicros = context.futureTimestamps()
                     .next(map, key, plain, above, context.clock().monotonicNanos());
         }
         return new Ballot(new Version(stampMicros, context.self()), isByClock, clockOffsetMicros);

@@ -14,42 +14,42 @@ import java.util.HashSet;
 import java.util.Set;
 import org.junit.jupiter.api.Test;
 
-class StampsAboveTest {
+class FutureTimestampsTest {
     private static final MapId MAP =
             MapDescriptor.of("m", "string/1", "string/1").id();
     private static final long TIMEOUT_NANOS = 2_000;
     private static final long STORED = 1_000_000;
 
     @Test
-    void aStampIsAboveTheStoredVersionAndAllThatTheKeyGotOfLate() {
-        StampsAbove stamps = new StampsAbove(7, TIMEOUT_NANOS);
-        long first = stamps.next(MAP, key(1), true, stored(STORED), 0);
-        long second = stamps.next(MAP, key(1), true, stored(STORED), TIMEOUT_NANOS);
+    void aTimestampIsAboveTheStoredVersionAndTheRecentOnesOfItsKey() {
+        FutureTimestamps timestamps = new FutureTimestamps(7, TIMEOUT_NANOS);
+        long first = timestamps.next(MAP, key(1), true, stored(STORED), 0);
+        long second = timestamps.next(MAP, key(1), true, stored(STORED), TIMEOUT_NANOS);
         assertThat(first).isBetween(STORED + 1, STORED + 2_048);
         assertThat(second).isBetween(first + 1, first + 2_048);
-        assertThat(stamps.next(MAP, key(2), true, stored(STORED), 0)).isEqualTo(first);
+        assertThat(timestamps.next(MAP, key(2), true, stored(STORED), 0)).isEqualTo(first);
     }
 
     @Test
-    void runsOfAMemberThatSeeTheSameVersionGiveDifferentStamps() {
+    void runsOfAMemberThatSeeTheSameVersionGiveDifferentTimestamps() {
         Set<Long> given = new HashSet<>();
         for (int run = 0; run < 1_024; run++) {
-            assertThat(given.add(new StampsAbove(run, TIMEOUT_NANOS).next(MAP, key(1), true, stored(STORED), 0)))
+            assertThat(given.add(new FutureTimestamps(run, TIMEOUT_NANOS).next(MAP, key(1), true, stored(STORED), 0)))
                     .isTrue();
         }
     }
 
     @Test
-    void asManyKeysAsAreRememberedGetStampsWithinTheTimeOfAnOperation() {
-        StampsAbove stamps = new StampsAbove(1, TIMEOUT_NANOS);
-        for (int i = 0; i < StampsAbove.KEYS_MAX; i++) {
-            stamps.next(MAP, key(i), true, stored(STORED), 0);
+    void asManyKeysAsAreRememberedGetTimestampsWithinTheTimeOfAnOperation() {
+        FutureTimestamps timestamps = new FutureTimestamps(1, TIMEOUT_NANOS);
+        for (int i = 0; i < FutureTimestamps.KEYS_MAX; i++) {
+            timestamps.next(MAP, key(i), true, stored(STORED), 0);
         }
-        assertThatThrownBy(() -> stamps.next(MAP, key(-1), true, stored(STORED), TIMEOUT_NANOS))
+        assertThatThrownBy(() -> timestamps.next(MAP, key(-1), true, stored(STORED), TIMEOUT_NANOS))
                 .isInstanceOf(OverloadedException.class);
-        assertThat(stamps.next(MAP, key(0), true, stored(STORED), TIMEOUT_NANOS))
+        assertThat(timestamps.next(MAP, key(0), true, stored(STORED), TIMEOUT_NANOS))
                 .isGreaterThan(STORED);
-        assertThat(stamps.next(MAP, key(-1), true, stored(STORED), TIMEOUT_NANOS + 1))
+        assertThat(timestamps.next(MAP, key(-1), true, stored(STORED), TIMEOUT_NANOS + 1))
                 .isGreaterThan(STORED);
     }
 
