@@ -122,7 +122,7 @@ public abstract class Operation<R> extends Signal {
         listen(() -> runOnCallbackLane(() -> {
             try {
                 action.run();
-            } catch (Exception | Error e) {
+            } catch (Throwable e) {
                 future.completeExceptionally(e);
             }
         }));

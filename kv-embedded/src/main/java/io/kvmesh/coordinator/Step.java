@@ -14,14 +14,14 @@ public final class Step<R> {
     private final byte @Nullable [] value;
     private final long timeToLiveMicros;
     private final @Nullable R result;
-    private final @Nullable Exception thrown;
+    private final @Nullable Throwable thrown;
 
     private Step(
             boolean writes,
             byte @Nullable [] value,
             long timeToLiveMicros,
             @Nullable R result,
-            @Nullable Exception thrown) {
+            @Nullable Throwable thrown) {
         this.writes = writes;
         this.value = value;
         this.timeToLiveMicros = timeToLiveMicros;
@@ -49,12 +49,12 @@ public final class Step<R> {
     }
 
     /** Nothing is written, and the caller gets an exception. */
-    static <R> Step<R> throwing(Exception thrown) {
+    static <R> Step<R> throwing(Throwable thrown) {
         return new Step<>(false, null, Cell.NEVER, null, thrown);
     }
 
     @Nullable
-    Exception thrown() {
+    Throwable thrown() {
         return thrown;
     }
 

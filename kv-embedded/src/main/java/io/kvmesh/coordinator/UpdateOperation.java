@@ -112,11 +112,12 @@ abstract class UpdateOperation<R> extends KeyOperation<R> {
         Step<R> step;
         try {
             step = hasFunction() ? context.functionScope().run(update, cell) : update.apply(cell);
-        } catch (Exception e) {
-            step = Step.throwing(e);
         } catch (Error e) {
             throwToCaller(e);
             throw e;
+        } catch (Throwable e) {
+            // Not only exceptions: Scala leaves a function with a bare Throwable, and the call must not keep its turn.
+            step = Step.throwing(e);
         }
         computed = new Computed<>(input, Version.of(cell), step);
         return step;

@@ -12,6 +12,8 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Callers of one key are served in turn, across members, however long a function takes. */
 class TurnsTest {
@@ -130,6 +132,30 @@ class TurnsTest {
 
         assertThatThrownBy(failing::join).cause().isSameAs(thrown);
         assertThat(map(cluster, 1).merge("k", 1L, Long::sum)).isEqualTo(1);
+    }
+
+    /** Scala's {@code break} and non-local {@code return} throw such a thing. */
+    @ParameterizedTest
+    @ValueSource(ints = {1, 3})
+    void aThrowableThatIsNeitherExceptionNorErrorDoesSoToo(int members) {
+        try (SimCluster cluster = SimCluster.of(members).seed(1).start()) {
+            Throwable thrown = new Throwable("break");
+            CompletableFuture<Long> failing = map(cluster, 0).async().compute("k", (key, old) -> sneak(thrown));
+            cluster.runFor(Duration.ofMillis(500));
+            assertThat(failing).isCompletedExceptionally();
+            assertThatThrownBy(failing::join).cause().isSameAs(thrown);
+
+            assertThatThrownBy(() -> map(cluster, 0).compute("k", (key, old) -> sneak(thrown)))
+                    .isSameAs(thrown);
+            CompletableFuture<Long> next = map(cluster, members - 1).async().merge("k", 1L, Long::sum);
+            cluster.runFor(Duration.ofMillis(500));
+            assertThat(next).isCompletedWithValue(1L);
+        }
+    }
+
+    @SuppressWarnings("unchecked")
+    private static <T extends Throwable> Long sneak(Throwable thrown) throws T {
+        throw (T) thrown;
     }
 
     private long slowly(long result, Duration time) {
