@@ -11,20 +11,51 @@ import org.jspecify.annotations.Nullable;
 abstract class EventLock {
     private @Nullable List<Runnable> effects;
 
-    /** Runs an event under the lock, and then its effects in this thread. */
+    /**
+     * Runs an event under the lock, and then its effects in this thread. All effects run even if the event or one of them
+     * throws: the state already counts them as done, so a dropped one could leave a caller without a result for ever.
+     */
     final void feed(Runnable event) {
-        List<Runnable> due;
-        synchronized (this) {
-            try {
-                event.run();
-                afterEvent();
-                due = effects;
-            } finally {
-                effects = null;
+        List<Runnable> due = null;
+        try {
+            synchronized (this) {
+                try {
+                    event.run();
+                    afterEvent();
+                } finally {
+                    due = effects;
+                    effects = null;
+                }
+            }
+        } finally {
+            if (due != null) {
+                perform(due);
             }
         }
-        for (int i = 0; due != null && i < due.size(); i++) {
-            due.get(i).run();
+    }
+
+    private static void perform(List<Runnable> due) {
+        int next = 0;
+        try {
+            while (next < due.size()) {
+                due.get(next++).run();
+            }
+        } catch (RuntimeException | Error first) {
+            while (next < due.size()) {
+                performAfter(first, due.get(next++));
+            }
+            throw first;
+        }
+    }
+
+    private static void performAfter(Throwable first, Runnable effect) {
+        try {
+            effect.run();
+        } catch (RuntimeException | Error e) {
+            // The JVM throws one OutOfMemoryError many times, and a throwable cannot suppress itself.
+            if (!e.equals(first)) {
+                first.addSuppressed(e);
+            }
         }
     }
 
