@@ -1,27 +1,20 @@
 package io.kvmesh.coordinator;
 
 import io.kvmesh.api.ConsistencyLevel;
-import io.kvmesh.api.CorruptDataException;
-import io.kvmesh.api.KvException;
 import io.kvmesh.api.ReadTimeoutException;
-import io.kvmesh.codec.ByteReader;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
-import io.kvmesh.model.RingEpoch;
+import io.kvmesh.replica.KeyService.DiskAccess;
 import io.kvmesh.replica.ManyKeys;
 import io.kvmesh.replica.ManyKeys.Asked;
 import io.kvmesh.replica.ManyKeys.Found;
-import io.kvmesh.replica.PeerCall;
-import io.kvmesh.replica.Refusal;
 import io.kvmesh.replica.ReplicaMessages;
-import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
-import io.kvmesh.replica.RingFence.Verdict;
 import io.kvmesh.runtime.Signal;
-import io.kvmesh.transport.Verb;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -98,46 +91,24 @@ final class ManyReads {
     }
 
     private void ask(ClusterView view, Map<NodeId, Question> questions) {
-        Signal answered = new Signal();
-        Question here = questions.get(context.self());
-        int wait = questions.size() - (here == null ? 0 : 1);
-        Answers answers = new Answers(questions, wait, answered);
-        for (Question question : questions.values()) {
-            if (question != here) {
-                answers.ask(question, view);
-            }
-        }
-        if (here != null) {
-            here.found(readHere(here.keys, view.epoch()));
-        }
-        if (wait > 0) {
-            await(answered);
-        }
+        BulkReadClient client = new BulkReadClient(context, map, view.epoch(), deadlineNanos);
+        // This member comes last, since it reads in this thread.
+        questions.values().stream()
+                .sorted(Comparator.comparing(question -> question.replica.equals(context.self())))
+                .forEachOrdered(question -> client.send(
+                        List.of(question.replica), new ManyKeys(question.keys), DiskAccess.ALLOWED, question));
+        long untilNanos = Math.min(deadlineNanos, context.clock().monotonicNanos() + PATIENCE_NANOS);
+        questions.values().forEach(question -> await(question, untilNanos));
         List<NodeId> silent = questions.values().stream()
-                .filter(Question::isOpen)
+                .filter(question -> !question.isFired())
                 .map(question -> question.replica)
                 .toList();
         context.slowReplicas().mark(silent, context.clock().monotonicNanos());
     }
 
-    /** Null if this member cannot tell, which the single reads deal with. */
-    private @Nullable List<Found> readHere(List<Asked> keys, RingEpoch epoch) {
+    private void await(Signal answered, long untilNanos) {
         try {
-            List<Found> found = ManyKeys.read(context.engine(), map.id(), keys);
-            boolean isServed = keys.stream()
-                    .mapToInt(asked -> asked.key().partition())
-                    .distinct()
-                    .allMatch(partition -> context.replica().fence().admitRead(partition, epoch) == Verdict.SERVED);
-            return isServed ? found : null;
-        } catch (CorruptDataException e) {
-            return null;
-        }
-    }
-
-    private void await(Signal answered) {
-        long patienceNanos = context.clock().monotonicNanos() + PATIENCE_NANOS;
-        try {
-            context.blocking().await(answered, Math.min(deadlineNanos, patienceNanos));
+            context.blocking().await(answered, untilNanos);
         } catch (InterruptedException e) {
             throw new ReadTimeoutException("reading keys of map '" + map.name() + "' was interrupted", e);
         }
@@ -179,15 +150,14 @@ final class ManyReads {
         }
     }
 
-    /** What one replica is asked, and says. Guarded by its own monitor. */
-    private static final class Question {
+    /** What one replica is asked, and says. Fires when the replica has replied or failed. */
+    private static final class Question extends Signal implements BulkReadClient.Listener<List<Found>> {
         private final NodeId replica;
         private final List<Asked> keys = new ArrayList<>();
         /** Where each key stands among all. */
         private final int[] places;
 
-        private boolean open = true;
-        private @Nullable List<Found> found;
+        private volatile @Nullable List<Found> found;
 
         /** @param count how many keys are read, of which this replica has all or some */
         Question(NodeId replica, int count) {
@@ -200,67 +170,22 @@ final class ManyReads {
             keys.add(asked);
         }
 
-        /** @param newFound null if it refused */
-        synchronized void found(@Nullable List<Found> newFound) {
-            open = false;
-            found = newFound;
-        }
-
-        synchronized boolean isOpen() {
-            return open;
-        }
-
-        synchronized @Nullable Found foundOf(int index) {
-            return found == null ? null : found.get(places[index]);
-        }
-    }
-
-    private final class Answers implements PeerCall.Asker {
-        private final Map<NodeId, Question> questions;
-        private final Signal complete;
-        private int awaited;
-
-        Answers(Map<NodeId, Question> questions, int awaited, Signal complete) {
-            this.questions = questions;
-            this.awaited = awaited;
-            this.complete = complete;
-        }
-
-        void ask(Question question, ClusterView view) {
-            try {
-                new PeerCall(context.messenger(), deadlineNanos, this)
-                        .teaching(map)
-                        .ask(
-                                List.of(question.replica),
-                                Verb.READ_MANY,
-                                ManyKeys.questionBytes(question.keys),
-                                payload -> ManyKeys.putQuestion(payload, view.epoch(), map, question.keys));
-            } catch (KvException e) {
-                onNone(question.replica, Refusal.OVERLOADED, String.valueOf(e.getMessage()));
-            }
-        }
-
         @Override
-        public void onAnswer(NodeId from, ReplyStatus status, ByteReader answer) {
-            Question question = Objects.requireNonNull(questions.get(from));
-            note(question, status == ReplyStatus.FOUND_MANY ? ManyKeys.readAnswer(answer, question.keys.size()) : null);
+        public void onReply(NodeId from, List<Found> reply) {
+            found = reply;
+            fire();
         }
 
+        /** The single reads ask other replicas, or report the error. */
         @Override
-        public void onNone(NodeId from, @Nullable Refusal refusal, String reason) {
-            note(Objects.requireNonNull(questions.get(from)), null);
+        public void onFailure(NodeId from, String reason) {
+            fire();
         }
 
-        private void note(Question question, @Nullable List<Found> found) {
-            question.found(found);
-            boolean last;
-            synchronized (this) {
-                awaited--;
-                last = awaited == 0;
-            }
-            if (last) {
-                complete.fire();
-            }
+        @Nullable
+        Found foundOf(int index) {
+            List<Found> reply = found;
+            return reply == null ? null : reply.get(places[index]);
         }
     }
 }

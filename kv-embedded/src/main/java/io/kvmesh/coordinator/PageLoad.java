@@ -1,22 +1,14 @@
 package io.kvmesh.coordinator;
 
-import io.kvmesh.api.KvException;
-import io.kvmesh.codec.ByteReader;
 import io.kvmesh.coordinator.PageReader.Question;
 import io.kvmesh.model.Key;
-import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
-import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
+import io.kvmesh.replica.KeyService.DiskAccess;
 import io.kvmesh.replica.PageMessages.KeyedCell;
-import io.kvmesh.replica.PeerCall;
-import io.kvmesh.replica.Refusal;
-import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
-import io.kvmesh.replica.RingFence.Verdict;
 import io.kvmesh.replica.ScanPage;
 import io.kvmesh.replica.ScanPage.Want;
 import io.kvmesh.replica.ScanRequest;
-import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Signal;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -41,14 +33,11 @@ import org.jspecify.annotations.Nullable;
  * </ol>
  */
 final class PageLoad extends Signal {
-    private final CoordinatorContext context;
-    private final MapDescriptor map;
-    private final RingEpoch epoch;
+    private final BulkReadClient client;
     /** The nearest first. */
     private final List<NodeId> replicas;
 
     private final ScanRequest asked;
-    private final long deadlineNanos;
 
     /** What the nearest has, and the others, while one of them is awaited. */
     private @Nullable ScanPage read;
@@ -62,13 +51,10 @@ final class PageLoad extends Signal {
     /** Who was asked last and has not answered. */
     private final TreeSet<NodeId> silent = new TreeSet<>();
 
-    PageLoad(CoordinatorContext context, MapDescriptor map, RingEpoch epoch, Question question, long deadlineNanos) {
-        this.context = context;
-        this.map = map;
-        this.epoch = epoch;
+    PageLoad(BulkReadClient client, Question question) {
+        this.client = client;
         this.replicas = List.copyOf(question.replicas());
         this.asked = question.request();
-        this.deadlineNanos = deadlineNanos;
     }
 
     /** @param expectsAll whether the page will hardly end before what is asked for does: the others count meanwhile */
@@ -163,62 +149,25 @@ final class PageLoad extends Signal {
 
     /** Asks in the thread of the caller, which may wait for the disk. */
     private void askFirst(List<NodeId> members, ScanRequest request, Consumer<Map<NodeId, ScanPage>> next) {
-        Answers answers = ask(members, request, next);
-        if (answers != null && members.contains(context.self())) {
-            readHere(request, answers);
-        }
+        ask(members, request, DiskAccess.ALLOWED, next);
     }
 
-    /** Asks in a thread that brought an answer, and may be one of the transport's. */
+    /** Asks in a thread that brought a reply, and may be one of the transport's. */
     private void askNext(List<NodeId> members, ScanRequest request, Consumer<Map<NodeId, ScanPage>> next) {
-        Answers answers = ask(members, request, next);
-        if (answers != null
-                && members.contains(context.self())
-                && !context.scheduler().offer(Lane.READ, () -> readHere(request, answers))) {
-            fail(context.self(), "has a full queue");
-        }
+        ask(members, request, DiskAccess.FORBIDDEN, next);
     }
 
-    /** Asks the others of these members. Returns null if no answer is needed any more. */
-    private @Nullable Answers ask(List<NodeId> members, ScanRequest request, Consumer<Map<NodeId, ScanPage>> next) {
+    private void ask(List<NodeId> members, ScanRequest request, DiskAccess disk, Consumer<Map<NodeId, ScanPage>> next) {
         synchronized (this) {
             if (isFired()) {
-                return null;
+                return;
             }
             silent.addAll(members);
         }
-        Answers answers = new Answers(members, next);
-        List<NodeId> others = new ArrayList<>(members);
-        others.remove(context.self());
-        try {
-            if (!others.isEmpty()) {
-                new PeerCall(context.messenger(), deadlineNanos, answers)
-                        .teaching(map)
-                        .ask(others, request.verb(), request.bytes(), question -> request.putTo(question, epoch, map));
-            }
-            return answers;
-        } catch (KvException e) {
-            fail(context.self(), String.valueOf(e.getMessage()));
-            return null;
-        }
+        client.send(members, request, disk, new Answers(members, next));
     }
 
-    private void readHere(ScanRequest request, Answers answers) {
-        try {
-            ScanPage here = request.read(context.engine(), map.id());
-            // Asked now: what this member gave away meanwhile it may not have had any more.
-            Verdict verdict = request.admit(context.replica().fence(), epoch);
-            if (verdict == Verdict.SERVED) {
-                answers.add(context.self(), here);
-            } else {
-                answers.onNone(context.self(), verdict.refusal(), "knows another state of the ring");
-            }
-        } catch (KvException e) {
-            fail(context.self(), String.valueOf(e.getMessage()));
-        }
-    }
-
-    private final class Answers implements PeerCall.Asker {
+    private final class Answers implements BulkReadClient.Listener<ScanPage> {
         private final TreeMap<NodeId, ScanPage> given = new TreeMap<>();
         private final int wanted;
         private final Consumer<Map<NodeId, ScanPage>> next;
@@ -229,19 +178,11 @@ final class PageLoad extends Signal {
         }
 
         @Override
-        public void onAnswer(NodeId from, ReplyStatus status, ByteReader answer) {
-            if (status == ReplyStatus.SCANNED) {
-                add(from, ScanPage.readFrom(answer));
-            } else {
-                onNone(from, Refusal.OTHER, "answered with " + status);
-            }
-        }
-
-        void add(NodeId from, ScanPage answer) {
+        public void onReply(NodeId from, ScanPage reply) {
             boolean complete;
-            answered(from);
-            synchronized (this) {
-                given.put(from, answer);
+            synchronized (PageLoad.this) {
+                silent.remove(from);
+                given.put(from, reply);
                 complete = given.size() == wanted;
             }
             if (complete) {
@@ -250,13 +191,9 @@ final class PageLoad extends Signal {
         }
 
         @Override
-        public void onNone(NodeId from, @Nullable Refusal refusal, String reason) {
+        public void onFailure(NodeId from, String reason) {
             fail(from, reason);
         }
-    }
-
-    private synchronized void answered(NodeId from) {
-        silent.remove(from);
     }
 
     private void end(ScanPage found, Set<Key> unlike) {

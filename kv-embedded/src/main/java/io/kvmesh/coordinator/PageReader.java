@@ -97,10 +97,11 @@ final class PageReader {
         while (true) {
             ClusterView view = context.view().get();
             List<Question> asked = questions.of(new Round(view, silent));
+            BulkReadClient client = new BulkReadClient(context, map, view.epoch(), deadlineNanos);
             List<PageLoad> loads = new ArrayList<>();
             for (Question question : asked) {
                 PageLoad load = done.get(question.request());
-                loads.add(load != null ? load : new PageLoad(context, map, view.epoch(), question, deadlineNanos));
+                loads.add(load != null ? load : new PageLoad(client, question));
             }
             loads.stream().filter(load -> load.page() == null).forEach(load -> load.start(expectsAll));
             awaitAll(loads, Math.min(deadlineNanos, context.clock().monotonicNanos() + patienceNanos));

@@ -9,15 +9,18 @@ import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
+import io.kvmesh.replica.RingFence.Verdict;
 import io.kvmesh.storage.StorageEngine;
+import io.kvmesh.transport.Verb;
 import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** A question to one replica about many keys of a map, and what it has of them. Immutable. */
-public final class ManyKeys {
-    /** So many keys go into one question. */
+/** Asks one replica for the cells or versions of some keys. Immutable. */
+public final class ManyKeys implements BulkRead<List<ManyKeys.Found>> {
+    /** So many keys go into one request. */
     public static final int KEYS_MAX = 1_000;
 
     private static final Found NOTHING = new Found(null, null, true);
@@ -32,10 +35,15 @@ public final class ManyKeys {
     private static final int KIND_CELL = 2;
     private static final int KIND_LEFT_OUT = 3;
 
-    private ManyKeys() {}
+    private final List<Asked> keys;
+
+    /** @param keys at least one, at most {@link #KEYS_MAX}. The list must not change afterwards */
+    public ManyKeys(List<Asked> keys) {
+        this.keys = keys;
+    }
 
     /**
-     * A key of the question.
+     * A key of the request.
      *
      * @param isCellWanted else its version is enough
      */
@@ -50,8 +58,13 @@ public final class ManyKeys {
      */
     public record Found(@Nullable Version version, @Nullable Cell cell, boolean isTold) {}
 
-    /** The room that {@link #putQuestion} needs. */
-    public static int questionBytes(List<Asked> keys) {
+    @Override
+    public Verb verb() {
+        return Verb.READ_MANY;
+    }
+
+    @Override
+    public int bytes() {
         int bytes = ReplicaMessages.headBytes(keys.get(0).key()) + 4;
         for (Asked each : keys) {
             bytes += 1 + 4 + each.key().length();
@@ -59,12 +72,8 @@ public final class ManyKeys {
         return bytes;
     }
 
-    /**
-     * Writes a question.
-     *
-     * @param keys at least one, at most {@link #KEYS_MAX}
-     */
-    public static void putQuestion(ByteWriter to, RingEpoch epoch, MapDescriptor map, List<Asked> keys) {
+    @Override
+    public void putTo(ByteWriter to, RingEpoch epoch, MapDescriptor map) {
         ReplicaMessages.putHead(to, epoch, map, keys.get(0).key());
         to.putInt(keys.size());
         for (Asked each : keys) {
@@ -72,7 +81,7 @@ public final class ManyKeys {
         }
     }
 
-    static List<Asked> readQuestion(ByteReader from) {
+    static ManyKeys readFrom(ByteReader from) {
         int count = from.readInt();
         if (count < 1 || count > KEYS_MAX) {
             throw new MalformedBytesException(count + " keys are not between 1 and " + KEYS_MAX);
@@ -86,11 +95,22 @@ public final class ManyKeys {
             }
             keys.add(new Asked(Key.ofStorageBytes(key), isCellWanted));
         }
-        return keys;
+        return new ManyKeys(keys);
     }
 
-    /** What this member has. Reads the disk. */
-    public static List<Found> read(StorageEngine engine, MapId map, List<Asked> keys) {
+    @Override
+    public Verdict admit(RingFence fence, RingEpoch epoch) {
+        return keys.stream()
+                .mapToInt(asked -> asked.key().partition())
+                .distinct()
+                .mapToObj(partition -> fence.admitRead(partition, epoch))
+                .filter(verdict -> verdict != Verdict.SERVED)
+                .findFirst()
+                .orElse(Verdict.SERVED);
+    }
+
+    @Override
+    public List<Found> read(StorageEngine engine, MapId map) {
         Iterator<Found> cells = readCells(
                         engine,
                         map,
@@ -140,7 +160,13 @@ public final class ManyKeys {
         return largestBytes == 0 ? UNKNOWN_CELLS_AT_ONCE : Math.max(1, CELL_BYTES_MAX / largestBytes);
     }
 
-    static int answerBytes(List<Found> found) {
+    @Override
+    public ReplyStatus replyStatus() {
+        return ReplyStatus.FOUND_MANY;
+    }
+
+    @Override
+    public int replyBytes(List<Found> found) {
         int bytes = 4;
         for (Found each : found) {
             Cell cell = each.cell();
@@ -149,7 +175,8 @@ public final class ManyKeys {
         return bytes;
     }
 
-    static void putAnswer(ByteWriter to, List<Found> found) {
+    @Override
+    public void putReply(ByteWriter to, List<Found> found) {
         to.putInt(found.size());
         for (Found each : found) {
             Version version = each.version();
@@ -164,15 +191,11 @@ public final class ManyKeys {
         }
     }
 
-    /**
-     * Reads what {@link #putAnswer} wrote.
-     *
-     * @param asked how many keys the question had
-     */
-    public static List<Found> readAnswer(ByteReader from, int asked) {
+    @Override
+    public List<Found> readReply(ByteReader from) {
         int count = from.readInt();
-        if (count != asked) {
-            throw new MalformedBytesException("the answer is about " + count + " keys, not " + asked);
+        if (count != keys.size()) {
+            throw new MalformedBytesException("the answer is about " + count + " keys, not " + keys.size());
         }
         List<Found> found = new ArrayList<>(count);
         for (int i = 0; i < count; i++) {

@@ -4,13 +4,10 @@ import io.kvmesh.api.KvException;
 import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.model.KeySpan;
-import io.kvmesh.replica.ManyKeys.Asked;
-import io.kvmesh.replica.ManyKeys.Found;
 import io.kvmesh.replica.PageMessages.KeyedCell;
 import io.kvmesh.replica.PageMessages.Page;
 import io.kvmesh.replica.PageMessages.RestOfRequest;
 import io.kvmesh.replica.ReplicaMessages.Head;
-import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.replica.RingFence.Verdict;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
@@ -49,69 +46,38 @@ final class PageService {
 
     void onScan(InboundRequest request, ByteReader payload) {
         Head head = ReplicaMessages.readHead(payload);
-        onScan(request, head, SpanRequest.readFrom(head.key(), payload));
+        onBulkRead(request, head, SpanRequest.readFrom(head.key(), payload));
     }
 
     void onScanRange(InboundRequest request, ByteReader payload) {
         Head head = ReplicaMessages.readHead(payload);
-        onScan(request, head, RangeRequest.readFrom(head.key(), payload));
-    }
-
-    private void onScan(InboundRequest request, Head head, ScanRequest asked) {
-        if (!scheduler.offer(Lane.READ, () -> scan(request, head, asked))) {
-            request.replyOverloaded();
-        }
-    }
-
-    private void scan(InboundRequest request, Head head, ScanRequest asked) {
-        if (request.isExpired() || !Replies.isKnown(engine, request, head.of())) {
-            return;
-        }
-        try {
-            ScanPage page = asked.read(engine, head.map());
-            // Asked now: what this member gave away meanwhile it may not have had any more.
-            Verdict verdict = asked.admit(fence, head.epoch());
-            if (verdict == Verdict.SERVED) {
-                ByteWriter reply = request.newReply(Replies.SMALL_BYTES + page.bytes());
-                ReplicaMessages.putStatus(reply, ReplyStatus.SCANNED);
-                page.putTo(reply);
-                request.reply(reply);
-            } else {
-                Replies.refuse(request, fence, verdict, head.epoch());
-            }
-        } catch (KvException e) {
-            Replies.refuse(request, e);
-        }
+        onBulkRead(request, head, RangeRequest.readFrom(head.key(), payload));
     }
 
     void onReadMany(InboundRequest request, ByteReader payload) {
         Head head = ReplicaMessages.readHead(payload);
-        List<Asked> keys = ManyKeys.readQuestion(payload);
-        if (!scheduler.offer(Lane.READ, () -> readMany(request, head, keys))) {
+        onBulkRead(request, head, ManyKeys.readFrom(payload));
+    }
+
+    private void onBulkRead(InboundRequest request, Head head, BulkRead<?> read) {
+        if (!scheduler.offer(Lane.READ, () -> serve(request, head, read))) {
             request.replyOverloaded();
         }
     }
 
-    private void readMany(InboundRequest request, Head head, List<Asked> keys) {
+    private <T> void serve(InboundRequest request, Head head, BulkRead<T> read) {
         if (request.isExpired() || !Replies.isKnown(engine, request, head.of())) {
             return;
         }
         try {
-            List<Found> found = ManyKeys.read(engine, head.map(), keys);
-            Verdict verdict = Verdict.SERVED;
-            for (int partition : keys.stream()
-                    .mapToInt(asked -> asked.key().partition())
-                    .distinct()
-                    .toArray()) {
-                verdict = verdict == Verdict.SERVED ? fence.admitRead(partition, head.epoch()) : verdict;
-            }
-            if (verdict == Verdict.SERVED) {
-                ByteWriter reply = request.newReply(Replies.SMALL_BYTES + ManyKeys.answerBytes(found));
-                ReplicaMessages.putStatus(reply, ReplyStatus.FOUND_MANY);
-                ManyKeys.putAnswer(reply, found);
+            BulkRead.Result<T> result = read.serve(engine, fence, head.map(), head.epoch());
+            if (result.verdict() == Verdict.SERVED) {
+                ByteWriter reply = request.newReply(Replies.SMALL_BYTES + read.replyBytes(result.reply()));
+                ReplicaMessages.putStatus(reply, read.replyStatus());
+                read.putReply(reply, result.reply());
                 request.reply(reply);
             } else {
-                Replies.refuse(request, fence, verdict, head.epoch());
+                Replies.refuse(request, fence, result.verdict(), head.epoch());
             }
         } catch (KvException e) {
             Replies.refuse(request, e);

@@ -1,0 +1,90 @@
+package io.kvmesh.coordinator;
+
+import io.kvmesh.api.KvException;
+import io.kvmesh.codec.ByteReader;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.RingEpoch;
+import io.kvmesh.replica.BulkRead;
+import io.kvmesh.replica.KeyService.DiskAccess;
+import io.kvmesh.replica.PeerCall;
+import io.kvmesh.replica.Refusal;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
+import io.kvmesh.replica.RingFence;
+import io.kvmesh.runtime.Lane;
+import java.util.ArrayList;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Carries {@link BulkRead}s to replicas, as {@link ReplicaClient} carries requests about one key. A request to this
+ * member is a direct call without encoding, and its reply comes the same way as any other. Immutable.
+ */
+record BulkReadClient(CoordinatorContext context, MapDescriptor map, RingEpoch epoch, long deadlineNanos) {
+    /** Gets one call for each replica, on any thread, and must not block. */
+    interface Listener<T> {
+        void onReply(NodeId from, T reply);
+
+        /** @param reason follows the member's name: "is not connected" */
+        void onFailure(NodeId from, String reason);
+    }
+
+    /**
+     * Sends a request to the other members first, so that they work while this one does.
+     *
+     * @param disk with {@link DiskAccess#ALLOWED} this member serves its request before the method returns
+     */
+    <T> void send(List<NodeId> to, BulkRead<T> request, DiskAccess disk, Listener<T> listener) {
+        List<NodeId> others = new ArrayList<>(to);
+        boolean local = others.remove(context.self());
+        if (!others.isEmpty()) {
+            sendToOthers(others, request, listener);
+        }
+        if (local && disk == DiskAccess.ALLOWED) {
+            serve(request, listener);
+        } else if (local && !context.scheduler().offer(Lane.READ, () -> serve(request, listener))) {
+            listener.onFailure(context.self(), "has a full queue");
+        }
+    }
+
+    private <T> void sendToOthers(List<NodeId> others, BulkRead<T> request, Listener<T> listener) {
+        try {
+            new PeerCall(context.messenger(), deadlineNanos, new Decoder<>(request, listener))
+                    .teaching(map)
+                    .ask(others, request.verb(), request.bytes(), payload -> request.putTo(payload, epoch, map));
+        } catch (KvException e) {
+            others.forEach(replica -> listener.onFailure(replica, "was not asked: " + e.getMessage()));
+        }
+    }
+
+    private <T> void serve(BulkRead<T> request, Listener<T> listener) {
+        BulkRead.Result<T> result;
+        try {
+            result = request.serve(context.engine(), context.replica().fence(), map.id(), epoch);
+        } catch (KvException e) {
+            listener.onFailure(context.self(), String.valueOf(e.getMessage()));
+            return;
+        }
+        if (result.verdict() == RingFence.Verdict.SERVED) {
+            listener.onReply(context.self(), result.reply());
+        } else {
+            listener.onFailure(context.self(), "knows another state of the ring");
+        }
+    }
+
+    private record Decoder<T>(BulkRead<T> request, Listener<T> listener) implements PeerCall.Asker {
+        @Override
+        public void onAnswer(NodeId from, ReplyStatus status, ByteReader payload) {
+            if (status == request.replyStatus()) {
+                listener.onReply(from, request.readReply(payload));
+            } else {
+                listener.onFailure(from, "answered with " + status);
+            }
+        }
+
+        @Override
+        public void onNone(NodeId from, @Nullable Refusal refusal, String reason) {
+            listener.onFailure(from, reason);
+        }
+    }
+}

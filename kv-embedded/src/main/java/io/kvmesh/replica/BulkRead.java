@@ -1,0 +1,51 @@
+package io.kvmesh.replica;
+
+import io.kvmesh.codec.ByteReader;
+import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.MapId;
+import io.kvmesh.model.RingEpoch;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
+import io.kvmesh.replica.RingFence.Verdict;
+import io.kvmesh.storage.StorageEngine;
+import io.kvmesh.transport.Verb;
+
+/**
+ * A request that reads many keys of one map from one replica, and the encoding of it and its reply. Immutable.
+ *
+ * @param <T> the reply
+ */
+public interface BulkRead<T> {
+    /** A reply, which may be used only if the verdict is {@link Verdict#SERVED}. */
+    record Result<T>(T reply, Verdict verdict) {}
+
+    /** Serves the request on this replica, whichever member has sent it. Reads the disk. */
+    default Result<T> serve(StorageEngine engine, RingFence fence, MapId map, RingEpoch epoch) {
+        T reply = read(engine, map);
+        // Check the ring last: during the read a partition may have been handed off and dropped.
+        return new Result<>(reply, admit(fence, epoch));
+    }
+
+    /** What this member has. Reads the disk. */
+    T read(StorageEngine engine, MapId map);
+
+    /** Whether this member may reply, as a replica of all the keys. */
+    Verdict admit(RingFence fence, RingEpoch epoch);
+
+    Verb verb();
+
+    /** The room that {@link #putTo} needs. */
+    int bytes();
+
+    void putTo(ByteWriter to, RingEpoch epoch, MapDescriptor map);
+
+    /** The status that precedes a reply. */
+    ReplyStatus replyStatus();
+
+    /** The room that {@link #putReply} needs. */
+    int replyBytes(T reply);
+
+    void putReply(ByteWriter to, T reply);
+
+    T readReply(ByteReader from);
+}
