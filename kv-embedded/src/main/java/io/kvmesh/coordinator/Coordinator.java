@@ -133,33 +133,32 @@ public final class Coordinator implements Settler {
             wroteLoosely = true;
         }
         Step<Void> write = value == null ? Step.write(null, null) : Step.write(value, null, timeToLiveMicros);
+        KeyCall call = new KeyCall(context, map, key, level, deadlineNanos);
         // A level that needs more than one replica is refused below, as in a mesh that has too few.
         if (alone && level.required(1) <= 1) {
-            return writeAlone(map, key, write, level, awaited, deadlineNanos);
+            return writeAlone(call, write, awaited);
         }
         boolean sloppy = quorum == Quorum.SLOPPY || level == ConsistencyLevel.ANY;
         // A level such as TWO may be a majority of this key's replicas, and a sloppy quorum may have no fallbacks.
         if ((level.isMajority() && !sloppy)
                 || WriteDriver.plan(context, key, level, sloppy).quorum().isMajority()) {
-            return queues.add(QueuedCall.blind(context, map, key, level, write, deadlineNanos));
+            return queues.add(QueuedCall.blind(call, write));
         }
-        WeakWrite call = new WeakWrite(context, map, key, write, level, sloppy, deadlineNanos);
-        call.start();
-        return call;
+        WeakWrite operation = new WeakWrite(call, write, sloppy);
+        operation.start();
+        return operation;
     }
 
-    private Operation<Void> writeAlone(
-            MapDescriptor map, Key key, Step<Void> write, ConsistencyLevel level, boolean awaited, long deadlineNanos) {
-        if (turns.isTaken(map.id(), key)) {
+    private Operation<Void> writeAlone(KeyCall call, Step<Void> write, boolean awaited) {
+        if (turns.isTaken(call.map().id(), call.key())) {
             Where where = awaited ? Where.CALLER : Where.STORE;
-            LocalCas<Void> call =
-                    new LocalCas<>(context, turns, map, key, level, cell -> write, true, where, deadlineNanos);
-            call.start();
-            return call;
+            LocalCas<Void> operation = new LocalCas<>(call, turns, cell -> write, true, where);
+            operation.start();
+            return operation;
         }
-        LocalWrite call = new LocalWrite(context, turns, map, key, write, level, awaited, deadlineNanos);
-        call.start();
-        return call;
+        LocalWrite operation = new LocalWrite(call, turns, write, awaited);
+        operation.start();
+        return operation;
     }
 
     /** Whether any write has asked less than a majority, so that only this member may have it. */
@@ -353,12 +352,13 @@ public final class Coordinator implements Settler {
 
     private <R> Operation<R> change(
             MapDescriptor map, Key key, ConsistencyLevel level, Update<R> update, Where where, long deadlineNanos) {
+        KeyCall call = new KeyCall(context, map, key, level, deadlineNanos);
         if (alone) {
-            LocalCas<R> call = new LocalCas<>(context, turns, map, key, level, update, false, where, deadlineNanos);
-            call.start();
-            return call;
+            LocalCas<R> operation = new LocalCas<>(call, turns, update, false, where);
+            operation.start();
+            return operation;
         }
-        return queues.add(QueuedCall.conditional(context, map, key, level, update, where, deadlineNanos));
+        return queues.add(QueuedCall.conditional(call, update, where));
     }
 
     /**

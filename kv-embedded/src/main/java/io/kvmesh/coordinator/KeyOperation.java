@@ -5,7 +5,6 @@ import io.kvmesh.api.KvException;
 import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.api.StoreReadOnlyException;
 import io.kvmesh.api.WriteTimeoutException;
-import io.kvmesh.model.Key;
 import io.kvmesh.model.KeyOfMap;
 import io.kvmesh.model.MapDescriptor;
 
@@ -19,11 +18,11 @@ abstract class KeyOperation<R> extends Operation<R> {
     final KeyOfMap key;
     final ConsistencyLevel level;
 
-    KeyOperation(CoordinatorContext context, MapDescriptor map, Key key, ConsistencyLevel level, long deadlineNanos) {
-        super(context, deadlineNanos);
-        this.map = map;
-        this.key = new KeyOfMap(map.id(), key);
-        this.level = level;
+    KeyOperation(KeyCall call) {
+        super(call.context(), call.deadlineNanos());
+        this.map = call.map();
+        this.key = new KeyOfMap(map.id(), call.key());
+        this.level = call.level();
     }
 
     /** Whether it writes the same whatever the key has. */

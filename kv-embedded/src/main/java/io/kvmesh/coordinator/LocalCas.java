@@ -1,10 +1,7 @@
 package io.kvmesh.coordinator;
 
-import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.KvException;
 import io.kvmesh.model.Cell;
-import io.kvmesh.model.Key;
-import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.Mutation;
 import io.kvmesh.model.Version;
 import io.kvmesh.runtime.Lane;
@@ -46,17 +43,8 @@ final class LocalCas<R> extends UpdateOperation<R> implements WriteCallback {
 
     private volatile Scheduler.@Nullable Cancellable bypassTimer;
 
-    LocalCas(
-            CoordinatorContext context,
-            LocalTurns turns,
-            MapDescriptor map,
-            Key key,
-            ConsistencyLevel level,
-            Update<R> update,
-            boolean isBlind,
-            Where where,
-            long deadlineNanos) {
-        super(context, map, key, level, update, where, deadlineNanos);
+    LocalCas(KeyCall call, LocalTurns turns, Update<R> update, boolean isBlind, Where where) {
+        super(call, update, where);
         this.turns = turns;
         this.isBlind = isBlind;
     }

@@ -1,11 +1,8 @@
 package io.kvmesh.coordinator;
 
-import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.model.Cell;
-import io.kvmesh.model.Key;
-import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.Mutation;
 import io.kvmesh.model.Version;
 import io.kvmesh.storage.WriteCallback;
@@ -24,16 +21,8 @@ final class LocalWrite extends KeyOperation<Void> implements WriteCallback {
     private final boolean awaited;
 
     /** @param awaited whether the calling thread waits for the write next, so that it may sync the log itself */
-    LocalWrite(
-            CoordinatorContext context,
-            LocalTurns turns,
-            MapDescriptor map,
-            Key key,
-            Step<Void> write,
-            ConsistencyLevel level,
-            boolean awaited,
-            long deadlineNanos) {
-        super(context, map, key, level, deadlineNanos);
+    LocalWrite(KeyCall call, LocalTurns turns, Step<Void> write, boolean awaited) {
+        super(call);
         this.turns = turns;
         this.write = write;
         this.awaited = awaited;
@@ -63,16 +52,8 @@ final class LocalWrite extends KeyOperation<Void> implements WriteCallback {
         if (newer == null) {
             succeed(null);
         } else if (!isDone()) {
-            LocalCas<Void> again = new LocalCas<>(
-                    context,
-                    turns,
-                    map,
-                    key.key(),
-                    level,
-                    cell -> write,
-                    true,
-                    UpdateOperation.Where.INLINE,
-                    deadlineNanos);
+            KeyCall call = new KeyCall(context, map, key.key(), level, deadlineNanos);
+            LocalCas<Void> again = new LocalCas<>(call, turns, cell -> write, true, UpdateOperation.Where.INLINE);
             again.listen(() -> endAs(again));
             again.start();
         }

@@ -48,42 +48,18 @@ final class QueuedCall<R> extends UpdateOperation<R> {
     int runs;
     int slowRuns;
 
-    private QueuedCall(
-            CoordinatorContext context,
-            MapDescriptor map,
-            Key key,
-            ConsistencyLevel level,
-            CasMachine.Mode mode,
-            @Nullable Cell candidate,
-            Update<R> update,
-            Where where,
-            long deadlineNanos) {
-        super(context, map, key, level, update, where, deadlineNanos);
+    private QueuedCall(KeyCall call, CasMachine.Mode mode, @Nullable Cell candidate, Update<R> update, Where where) {
+        super(call, update, where);
         this.mode = mode;
         this.candidate = candidate;
     }
 
-    static QueuedCall<Void> blind(
-            CoordinatorContext context,
-            MapDescriptor map,
-            Key key,
-            ConsistencyLevel level,
-            Step<Void> write,
-            long deadlineNanos) {
-        return new QueuedCall<>(
-                context, map, key, level, CasMachine.Mode.BLIND, null, cell -> write, Where.INLINE, deadlineNanos);
+    static QueuedCall<Void> blind(KeyCall call, Step<Void> write) {
+        return new QueuedCall<>(call, CasMachine.Mode.BLIND, null, cell -> write, Where.INLINE);
     }
 
-    static <R> QueuedCall<R> conditional(
-            CoordinatorContext context,
-            MapDescriptor map,
-            Key key,
-            ConsistencyLevel level,
-            Update<R> update,
-            Where where,
-            long deadlineNanos) {
-        return new QueuedCall<>(
-                context, map, key, level, CasMachine.Mode.CONDITIONAL, null, update, where, deadlineNanos);
+    static <R> QueuedCall<R> conditional(KeyCall call, Update<R> update, Where where) {
+        return new QueuedCall<>(call, CasMachine.Mode.CONDITIONAL, null, update, where);
     }
 
     /** A call that has the replicas agree on the key and changes nothing. It waits for no function. */
@@ -95,8 +71,8 @@ final class QueuedCall<R> extends UpdateOperation<R> {
             @Nullable Cell candidate,
             Update<R> read,
             long deadlineNanos) {
-        return new QueuedCall<>(
-                context, map, key, level, CasMachine.Mode.REPAIR, candidate, read, Where.INLINE, deadlineNanos);
+        KeyCall call = new KeyCall(context, map, key, level, deadlineNanos);
+        return new QueuedCall<>(call, CasMachine.Mode.REPAIR, candidate, read, Where.INLINE);
     }
 
     @Override

@@ -1,9 +1,6 @@
 package io.kvmesh.coordinator;
 
-import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.model.Cell;
-import io.kvmesh.model.Key;
-import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.Version;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Signal;
@@ -51,15 +48,8 @@ abstract class UpdateOperation<R> extends KeyOperation<R> {
     /** @param input the cell that the update saw; null if it saw no living value */
     private record Computed<R>(@Nullable Cell input, Version version, Step<R> step) {}
 
-    UpdateOperation(
-            CoordinatorContext context,
-            MapDescriptor map,
-            Key key,
-            ConsistencyLevel level,
-            Update<R> update,
-            Where where,
-            long deadlineNanos) {
-        super(context, map, key, level, deadlineNanos);
+    UpdateOperation(KeyCall call, Update<R> update, Where where) {
+        super(call);
         this.update = update;
         this.where = where;
         this.isNested = context.functionScope().isInside();

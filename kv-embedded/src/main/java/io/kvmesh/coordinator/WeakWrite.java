@@ -1,9 +1,6 @@
 package io.kvmesh.coordinator;
 
-import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.model.Cell;
-import io.kvmesh.model.Key;
-import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.Version;
 import io.kvmesh.replica.KeyService;
 import org.jspecify.annotations.Nullable;
@@ -16,15 +13,8 @@ final class WeakWrite extends KeyOperation<Void> implements WriteDriver.Client {
     private final Step<Void> write;
     private final WriteDriver driver;
 
-    WeakWrite(
-            CoordinatorContext context,
-            MapDescriptor map,
-            Key key,
-            Step<Void> write,
-            ConsistencyLevel level,
-            boolean sloppy,
-            long deadlineNanos) {
-        super(context, map, key, level, deadlineNanos);
+    WeakWrite(KeyCall call, Step<Void> write, boolean sloppy) {
+        super(call);
         this.write = write;
         this.driver = WriteDriver.ofBlindWrite(this, write, sloppy, deadlineNanos, this);
     }

@@ -313,13 +313,7 @@ class WriteOutcomeTest {
         KeyQueues queues = new KeyQueues(context.replica().turns(), clock, context.scheduler(), 1, TIMEOUT_NANOS);
         look(context, queues);
         Operation<Void> writer = queues.add(QueuedCall.<Void>conditional(
-                context,
-                MAP,
-                KEY,
-                ConsistencyLevel.QUORUM,
-                cell -> Step.write(new byte[] {7}, null),
-                UpdateOperation.Where.INLINE,
-                clock.monotonicNanos() + TIMEOUT_NANOS));
+                call(context), cell -> Step.write(new byte[] {7}, null), UpdateOperation.Where.INLINE));
         Operation<Cell> bystander = look(context, queues);
         answerAll(new Reply.Promise(null, AppliedTable.EMPTY));
         answerAll(new Reply.Promise(null, AppliedTable.EMPTY));
@@ -350,9 +344,11 @@ class WriteOutcomeTest {
 
     /** Starts a conditional call that changes nothing. */
     private Operation<Cell> look(CoordinatorContext context, KeyQueues queues) {
-        long deadlineNanos = clock.monotonicNanos() + TIMEOUT_NANOS;
-        return queues.add(QueuedCall.<Cell>conditional(
-                context, MAP, KEY, ConsistencyLevel.QUORUM, Step::keep, UpdateOperation.Where.INLINE, deadlineNanos));
+        return queues.add(QueuedCall.<Cell>conditional(call(context), Step::keep, UpdateOperation.Where.INLINE));
+    }
+
+    private KeyCall call(CoordinatorContext context) {
+        return new KeyCall(context, MAP, KEY, ConsistencyLevel.QUORUM, clock.monotonicNanos() + TIMEOUT_NANOS);
     }
 
     private static void promise(ReplyHandler round, @Nullable Cell cell, NodeId... replicas) {
