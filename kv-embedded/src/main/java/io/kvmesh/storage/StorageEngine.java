@@ -3,7 +3,6 @@ package io.kvmesh.storage;
 import io.kvmesh.api.Compaction;
 import io.kvmesh.api.Compression;
 import io.kvmesh.api.KvException;
-import io.kvmesh.api.MapSpecMismatchException;
 import io.kvmesh.api.StorageInfo;
 import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.api.StoreException;
@@ -88,9 +87,8 @@ public final class StorageEngine implements AutoCloseable {
     private final StoreCopies copies;
     private final StorageFigures figures;
     private final WritePath writes;
-    private final Object mapCreation = new Object();
+    private final MapCatalog catalog;
     private final Object closing = new Object();
-    private volatile Consumer<MapDescriptor> onRedefined = map -> {};
     private volatile boolean closed;
 
     private StorageEngine(StorageConfig config, Clock clock, Scheduler scheduler, StorageOpening opening) {
@@ -109,6 +107,7 @@ public final class StorageEngine implements AutoCloseable {
         this.damages = new Damages(opening.files, config, opening, this::flush);
         this.syncer = new LogSyncer(log, clock, scheduler, latch, config.durability(), config.syncIntervalNanos());
         this.throttle = new WriteThrottle(clock, scheduler, List.of(opening.budget, compactor.pressure()));
+        this.catalog = new MapCatalog(opening, this::ensureOpen);
         this.copies = opening.copies(this::ensureOpen);
         this.figures = new StorageFigures(clock, opening, throttle, damages);
         compactor.beforeForgetting(this::sync);
@@ -192,61 +191,22 @@ public final class StorageEngine implements AutoCloseable {
      * @throws io.kvmesh.api.MapSpecMismatchException if it exists with another one
      */
     public void createMap(MapDescriptor map) {
-        synchronized (mapCreation) {
-            ensureOpen();
-            MapStore present = maps.find(map.id());
-            if (present != null) {
-                requireSame(present.descriptor(), map);
-                return;
-            }
-            state(new ManifestItem.MapCreated(map), "the map '" + map.name() + "'");
-            // After the edit: a record in the log must belong to a map that recovery knows.
-            opening.addMap(map, List.of());
-            if (map.equals(Clearings.MAP)) {
-                exclusively(() -> {
-                    opening.loadClearings();
-                    return null;
-                });
-            }
-        }
+        catalog.create(map);
     }
 
     /** As {@link #createMap}, but a map of this name that has no cell here gets the new types. */
     public void adoptMap(MapDescriptor map) {
-        MapDescriptor known = map(map.id());
-        if (known != null && !known.equals(map)) {
-            onRedefined.accept(map);
-        }
-        synchronized (mapCreation) {
-            ensureOpen();
-            MapStore present = maps.find(map.id());
-            if (present != null
-                    && !present.descriptor().equals(map)
-                    && present.view().tables().isEmpty()
-                    && present.view().waiting().isEmpty()
-                    && present.view().active().isEmpty()) {
-                state(new ManifestItem.MapCreated(map), "the map '" + map.name() + "'");
-                present.redefine(map);
-            }
-            createMap(map);
-        }
+        catalog.adopt(map);
     }
 
     /** The listener is told before {@link #adoptMap} gives a map other types. */
     public void beforeOtherTypes(Consumer<MapDescriptor> listener) {
-        onRedefined = listener;
+        catalog.beforeRedefining(listener);
     }
 
     /** Chooses durably how the tables of a map are merged. No effect if that is how it is. */
     public void chooseCompaction(MapId map, Compaction policy) {
-        synchronized (mapCreation) {
-            ensureOpen();
-            MapStore store = require(map);
-            if (!store.policy().equals(policy)) {
-                state(new ManifestItem.CompactionChosen(map, policy), "the compaction of " + nameOf(store));
-                store.policy(policy);
-            }
-        }
+        catalog.chooseCompaction(map, policy);
         compactor.schedule();
     }
 
@@ -256,10 +216,7 @@ public final class StorageEngine implements AutoCloseable {
      * @throws StoreException if the library of the compression is missing
      */
     public void chooseTables(MapId map, Optional<Compression> compression, OptionalInt bloomBitsPerKey) {
-        synchronized (mapCreation) {
-            ensureOpen();
-            changeTables(require(map), compression, bloomBitsPerKey);
-        }
+        catalog.chooseTables(map, compression, bloomBitsPerKey);
     }
 
     /** How the tables of a map are written from now on. */
@@ -378,13 +335,6 @@ public final class StorageEngine implements AutoCloseable {
     public boolean isCompacted() {
         ensureOpen();
         return compactor.isSettled();
-    }
-
-    private static void requireSame(MapDescriptor present, MapDescriptor asked) {
-        if (!present.equals(asked)) {
-            throw new MapSpecMismatchException("the map '" + asked.name() + "' exists as " + present
-                    + " and cannot be used as " + asked + ": use its codecs, or another name");
-        }
     }
 
     /** To be called before anybody writes. */
@@ -751,7 +701,7 @@ public final class StorageEngine implements AutoCloseable {
     }
 
     private void refuseFurtherCalls() {
-        synchronized (mapCreation) {
+        catalog.betweenChanges(() -> {
             appendLock.lock();
             try {
                 // Under the append lock: whoever appended before is covered by the sync that follows.
@@ -759,7 +709,7 @@ public final class StorageEngine implements AutoCloseable {
             } finally {
                 appendLock.unlock();
             }
-        }
+        });
     }
 
     /** A step of closing, after whose failure the others still have to be done. */
@@ -784,43 +734,6 @@ public final class StorageEngine implements AutoCloseable {
                 new StoreException("closing the store in " + config.directory() + " failed: " + failures.get(0));
         failures.forEach(failure::addSuppressed);
         throw failure;
-    }
-
-    /** How the tables of a map are written. What is empty stays as it is. */
-    private void changeTables(MapStore map, Optional<Compression> compression, OptionalInt bloomBitsPerKey) {
-        TableOptions present = map.tableOptions();
-        TableOptions chosen = present.withCompression(compression.orElse(present.compression()))
-                .withBloomBitsPerKey(bloomBitsPerKey.orElse(present.bloomBitsPerKey()));
-        if (chosen.equals(present)) {
-            return;
-        }
-        // Before it is durable: the directory could not be opened again.
-        chosen.requireLibrary(nameOf(map));
-        state(
-                new ManifestItem.TablesChosen(map.descriptor().id(), chosen.compression(), chosen.bloomBitsPerKey()),
-                "the table options of " + nameOf(map));
-        map.tableOptions(chosen);
-    }
-
-    /**
-     * States one fact in the manifest.
-     *
-     * @throws StoreReadOnlyException if that fails, or something failed before
-     */
-    private void state(ManifestItem item, String what) {
-        StoreReadOnlyException refusal = latch.refusal();
-        if (refusal != null) {
-            throw refusal;
-        }
-        try {
-            manifest.edit(item);
-        } catch (IOException e) {
-            throw latch.close("recording " + what + " in the manifest", e);
-        }
-    }
-
-    private static String nameOf(MapStore map) {
-        return "the map '" + map.descriptor().name() + "'";
     }
 
     /**
