@@ -30,7 +30,10 @@ final class LocalCas<R> extends UpdateOperation<R> implements WriteCallback {
     private final LocalTurns turns;
     private final boolean isBlind;
 
-    /** Whether the call is in a queue of {@link LocalTurns}. */
+    /** Whether the call was told to run. Written by {@link LocalTurns}. */
+    volatile boolean hasHadTurn;
+
+    /** Whether the call may be in a queue of {@link LocalTurns}. */
     private volatile boolean isQueued;
 
     /** Whether the call waits for the turn or a thread, or runs its update. That time does not count. */
@@ -69,16 +72,14 @@ final class LocalCas<R> extends UpdateOperation<R> implements WriteCallback {
             return;
         }
         bypassTimer = context.scheduler().schedule(Lane.READ, bypassDelayNanos(), () -> {
-            if (turns.bypass(this)) {
-                isQueued = false;
-                dispatch(this::run);
-            } else if (isQueued && runs.get() == 0) {
+            turns.bypass(this);
+            if (isQueued && !hasHadTurn) {
                 awaitBypass();
             }
         });
     }
 
-    /** The call has come to the head of its queue. */
+    /** The call has come to the head of its queue, or goes ahead of it. */
     void onTurn() {
         Scheduler.Cancellable timer = bypassTimer;
         if (timer != null) {

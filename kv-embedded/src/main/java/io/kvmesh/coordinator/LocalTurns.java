@@ -32,6 +32,7 @@ final class LocalTurns {
             ahead[0] = queue.size();
             if (ahead[0] <= UpdateOperation.WAITING_MAX) {
                 queue.add(call);
+                call.hasHadTurn = ahead[0] == 0;
             }
             return queue;
         });
@@ -52,9 +53,8 @@ final class LocalTurns {
     void leave(LocalCas<?> call) {
         @Nullable LocalCas<?>[] next = {null};
         queues.computeIfPresent(call.key, (key, queue) -> {
-            boolean hadTurn = call.equals(queue.peek());
             queue.remove(call);
-            next[0] = hadTurn ? queue.peek() : null;
+            next[0] = passTurn(queue);
             return queue.isEmpty() ? null : queue;
         });
         if (next[0] != null) {
@@ -62,14 +62,64 @@ final class LocalTurns {
         }
     }
 
-    /** Takes a waiting call out of its queue if it may go ahead of the one that has the turn. */
-    boolean bypass(LocalCas<?> call) {
-        boolean[] left = {false};
+    /**
+     * Lets a waiting call go ahead of the first function in its queue, if it may. A call with a function leaves the
+     * queue and runs at once. Any other call moves in front of that function together with the like calls before it, so
+     * that writes keep their order.
+     */
+    void bypass(LocalCas<?> call) {
+        @Nullable LocalCas<?>[] next = {null};
         queues.computeIfPresent(call.key, (key, queue) -> {
-            LocalCas<?> holder = queue.element();
-            left[0] = !call.equals(holder) && call.mayBypass(holder.isRerunning()) && queue.remove(call);
+            LocalCas<?> slow = firstFunctionBefore(call, queue);
+            if (slow == null || call.hasHadTurn || !call.mayBypass(slow.isRerunning()) || !queue.contains(call)) {
+                return queue;
+            }
+            if (call.hasFunction()) {
+                queue.remove(call);
+                call.hasHadTurn = true;
+                next[0] = call;
+            } else {
+                moveAhead(call, slow.isRerunning(), queue);
+                next[0] = passTurn(queue);
+            }
             return queue;
         });
-        return left[0];
+        if (next[0] != null) {
+            next[0].onTurn();
+        }
+    }
+
+    private static @Nullable LocalCas<?> firstFunctionBefore(LocalCas<?> call, ArrayDeque<LocalCas<?>> queue) {
+        for (LocalCas<?> other : queue) {
+            if (other.equals(call)) {
+                break;
+            } else if (other.hasFunction()) {
+                return other;
+            }
+        }
+        return null;
+    }
+
+    private static void moveAhead(LocalCas<?> last, boolean isExclusive, ArrayDeque<LocalCas<?>> queue) {
+        ArrayDeque<LocalCas<?>> moving = new ArrayDeque<>();
+        ArrayDeque<LocalCas<?>> staying = new ArrayDeque<>();
+        LocalCas<?> call;
+        do {
+            call = queue.remove();
+            boolean moves = !call.hasFunction() && (staying.isEmpty() || call.mayBypass(isExclusive));
+            (moves ? moving : staying).add(call);
+        } while (!call.equals(last));
+        staying.descendingIterator().forEachRemaining(queue::addFirst);
+        moving.descendingIterator().forEachRemaining(queue::addFirst);
+    }
+
+    /** Returns the first call of a queue if it is to be told of its turn now. */
+    private static @Nullable LocalCas<?> passTurn(ArrayDeque<LocalCas<?>> queue) {
+        LocalCas<?> first = queue.peek();
+        if (first == null || first.hasHadTurn) {
+            return null;
+        }
+        first.hasHadTurn = true;
+        return first;
     }
 }

@@ -3,8 +3,11 @@ package io.kvmesh.simulation;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.kvmesh.KvStore;
+import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.KvMap;
 import io.kvmesh.testkit.SimCluster;
+import io.kvmesh.testkit.SimMember;
 import io.kvmesh.testkit.SimThread;
 import io.kvmesh.testkit.junit.KvSim;
 import java.time.Duration;
@@ -12,8 +15,8 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
+import java.util.function.BiConsumer;
+import org.junit.jupiter.api.Test;
 
 /** Callers of one key are served in turn, across members, however long a function takes. */
 class TurnsTest {
@@ -134,22 +137,62 @@ class TurnsTest {
         assertThat(map(cluster, 1).merge("k", 1L, Long::sum)).isEqualTo(1);
     }
 
-    /** Scala's {@code break} and non-local {@code return} throw such a thing. */
-    @ParameterizedTest
-    @ValueSource(ints = {1, 3})
-    void aThrowableThatIsNeitherExceptionNorErrorDoesSoToo(int members) {
-        try (SimCluster cluster = SimCluster.of(members).seed(1).start()) {
-            Throwable thrown = new Throwable("break");
-            CompletableFuture<Long> failing = map(cluster, 0).async().compute("k", (key, old) -> sneak(thrown));
-            cluster.runFor(Duration.ofMillis(500));
-            assertThat(failing).isCompletedExceptionally();
-            assertThatThrownBy(failing::join).cause().isSameAs(thrown);
+    @Test
+    void writesThatGoAheadOfASlowFunctionKeepTheirOrderInAStandaloneStore() {
+        inStandaloneStore(this::writeInOrderBehindASlowFunction);
+    }
 
-            assertThatThrownBy(() -> map(cluster, 0).compute("k", (key, old) -> sneak(thrown)))
-                    .isSameAs(thrown);
-            CompletableFuture<Long> next = map(cluster, members - 1).async().merge("k", 1L, Long::sum);
-            cluster.runFor(Duration.ofMillis(500));
-            assertThat(next).isCompletedWithValue(1L);
+    /** Calls that a function makes have random delays, so they become due in another order than they were made. */
+    private void writeInOrderBehindASlowFunction(SimCluster cluster, KvMap<String, Long> map) {
+        cluster.member(0).run("slow", () -> map.compute("k", (key, old) -> slowly(0, Duration.ofHours(1))));
+        cluster.runFor(Duration.ofMillis(500));
+        List<CompletableFuture<Void>> writes = new ArrayList<>();
+
+        map.compute("other", (key, old) -> {
+            for (long value = 1; value <= 20; value++) {
+                writes.add(map.async().set("k", value));
+            }
+            return null;
+        });
+        cluster.runFor(Duration.ofSeconds(2));
+
+        assertThat(writes).hasSize(20).allSatisfy(write -> assertThat(write).isCompleted());
+        assertThat(map.get("k")).isEqualTo(20);
+    }
+
+    @KvSim(members = 3, seeds = 1)
+    void aBareThrowableReachesItsCallerAndFreesTheTurn(SimCluster cluster) {
+        throwBareThrowables(cluster, map(cluster, 0));
+    }
+
+    @Test
+    void aBareThrowableReachesItsCallerInAStandaloneStore() {
+        inStandaloneStore(TurnsTest::throwBareThrowables);
+    }
+
+    /** Scala's {@code break} and non-local {@code return} throw what is neither an exception nor an error. */
+    private static void throwBareThrowables(SimCluster cluster, KvMap<String, Long> map) {
+        Throwable thrown = new Throwable("break");
+        CompletableFuture<Long> failing = map.async().compute("k", (key, old) -> sneak(thrown));
+        cluster.runFor(Duration.ofMillis(500));
+        assertThat(failing).isCompletedExceptionally();
+        assertThatThrownBy(failing::join).cause().isSameAs(thrown);
+
+        assertThatThrownBy(() -> map.compute("k", (key, old) -> sneak(thrown))).isSameAs(thrown);
+        CompletableFuture<Long> next = map.async().merge("k", 1L, Long::sum);
+        cluster.runFor(Duration.ofMillis(500));
+        assertThat(next).isCompletedWithValue(1L);
+    }
+
+    /** A cluster of one member is still a mesh. */
+    private static void inStandaloneStore(BiConsumer<SimCluster, KvMap<String, Long>> story) {
+        try (SimCluster cluster = SimCluster.of(1).seed(1)) {
+            SimMember member = cluster.member(0);
+            KvConfig config = KvConfig.builder().directory(member.directory()).build();
+            try (KvStore store = KvStore.open(config, member.startProcess())) {
+                story.accept(cluster, store.map("m", String.class, Long.class));
+            }
+            member.kill();
         }
     }
 
