@@ -12,8 +12,8 @@ abstract class EventLock {
     private @Nullable List<Runnable> effects;
 
     /**
-     * Runs an event under the lock, and then its effects in this thread. All effects run even if the event or one of them
-     * throws: the state already counts them as done, so a dropped one could leave a caller without a result for ever.
+     * Runs an event under the lock, and then its effects in this thread. All effects run even if the event or one of
+     * them throws: the state already counts them as done, so a dropped one could leave a caller waiting for ever.
      */
     final void feed(Runnable event) {
         List<Runnable> due = null;
