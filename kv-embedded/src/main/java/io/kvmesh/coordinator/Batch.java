@@ -141,8 +141,8 @@ final class Batch implements WriteDriver.Client {
     }
 
     private static CasMachine newCas(QueuedCall<?> call, Version known, WriteEffects effects) {
-        CasMachine machine = new CasMachine(
-                call.mode == CasMachine.Mode.REPAIR ? CasMachine.Mode.REPAIR : CasMachine.Mode.CONDITIONAL, effects);
+        CasMachine.Mode mode = call.isBlind() ? CasMachine.Mode.CONDITIONAL : call.mode;
+        CasMachine machine = new CasMachine(call.wantsPermit ? CasMachine.Mode.PERMIT : mode, effects);
         machine.knowOf(known);
         if (call.candidate != null) {
             machine.offer(call.candidate);
@@ -371,6 +371,7 @@ final class Batch implements WriteDriver.Client {
                     Version written = result.call().equals(evaluation.lastWriter) ? applied : null;
                     result.call().isOver = true;
                     result.call().chosen = chosen;
+                    result.call().ballot = applied;
                     queue.later(() -> result.deliver(written));
                 }
             }

@@ -19,6 +19,7 @@ import io.kvmesh.model.MapId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
 import io.kvmesh.protocol.Request;
+import io.kvmesh.replica.CopyPermits;
 import io.kvmesh.replica.KeyRequest;
 import io.kvmesh.replica.ManyKeys;
 import io.kvmesh.replica.Responder;
@@ -411,6 +412,25 @@ public final class Coordinator implements Settler {
             listener.accept(repair.failureNow() == null);
         });
         queues.add(repair);
+    }
+
+    /** See {@link CopyPermits#request}. */
+    public void requestPermit(
+            MapDescriptor map, Key key, Cell candidate, Consumer<CopyPermits.@Nullable Permit> listener) {
+        QueuedCall<Void> call = QueuedCall.repair(
+                context.certain(),
+                map,
+                key,
+                ConsistencyLevel.ALL,
+                candidate,
+                cell -> Step.keep(null),
+                deadlineFromNow());
+        call.wantsPermit = true;
+        call.listen(() -> {
+            Cell newest = call.chosen;
+            listener.accept(newest == null ? null : new CopyPermits.Permit(newest, call.ballot));
+        });
+        queues.add(call);
     }
 
     /** A replica that does not count yet was not asked, and an old promise may keep a copy of the key out of it. */

@@ -4,6 +4,7 @@ import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.Version;
 import io.kvmesh.protocol.Arbiter.Claim;
 import io.kvmesh.protocol.CasMachine;
 import java.util.Objects;
@@ -23,6 +24,12 @@ final class QueuedCall<R> extends UpdateOperation<R> {
 
     /** For a repair that has succeeded, the cell that a quorum has. */
     volatile @Nullable Cell chosen;
+
+    /** For a repair that has succeeded, the ballot under which it found that cell. */
+    volatile Version ballot = Version.NONE;
+
+    /** Whether a repair asks only for a {@link CasMachine.Mode#PERMIT}. Set before the call enters a queue. */
+    boolean wantsPermit;
 
     /** Null until the call is in a queue. */
     volatile @Nullable KeyQueue queue;

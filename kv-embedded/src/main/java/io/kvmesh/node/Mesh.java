@@ -31,6 +31,7 @@ import io.kvmesh.repair.Rebuild;
 import io.kvmesh.repair.RepairHistory;
 import io.kvmesh.repair.RepairHistory.ForgettableDeletions;
 import io.kvmesh.repair.RepairSeams;
+import io.kvmesh.replica.CopyPermits;
 import io.kvmesh.replica.MapLists;
 import io.kvmesh.replica.PromiseBound;
 import io.kvmesh.replica.ReadLeases;
@@ -133,7 +134,8 @@ final class Mesh implements Membership.Listener {
             StorageEngine engine,
             Replica replica,
             HybridClock stamps,
-            Settler settler) {
+            Settler settler,
+            CopyPermits permits) {
         this.config = config;
         this.environment = environment;
         this.fence = replica.fence();
@@ -165,7 +167,15 @@ final class Mesh implements Membership.Listener {
                 this);
         Jobs jobs = new Jobs(environment.scheduler(), environment.clock(), environment.blocking());
         repairSeams = new RepairSeams(
-                engine, replica, messenger, this::view, environment.clock(), environment.scheduler(), jobs, settler);
+                engine,
+                replica,
+                messenger,
+                this::view,
+                environment.clock(),
+                environment.scheduler(),
+                jobs,
+                settler,
+                permits);
         bootstrap = new Bootstrap(repairSeams, config.streamBytesPerSecond(), this::useStore, membership::streamed);
         repairHistory = new RepairHistory(config.partitions(), config.gcGrace().toNanos() / 1_000, this::useStore);
         rebuild =

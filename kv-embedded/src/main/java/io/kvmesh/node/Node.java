@@ -29,6 +29,7 @@ import io.kvmesh.model.HybridClock;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
+import io.kvmesh.replica.CopyPermits;
 import io.kvmesh.replica.PeerCall.RingNews;
 import io.kvmesh.replica.Replica;
 import io.kvmesh.replica.RingFence;
@@ -97,7 +98,7 @@ public final class Node implements AutoCloseable {
         Supplier<ClusterView> view;
         RingNews news;
         if (config.bindHost().isPresent()) {
-            mesh = new Mesh(config, environment, engine, replica, stamps, this::settle);
+            mesh = new Mesh(config, environment, engine, replica, stamps, this::settle, this::requestPermit);
             messenger = mesh.messenger();
             view = mesh::view;
             news = mesh.membership()::onOtherEpoch;
@@ -200,6 +201,11 @@ public final class Node implements AutoCloseable {
     /** The mesh is made before the coordinator, and calls this only once it is started. */
     private void settle(MapDescriptor map, Key key, Cell candidate, Consumer<Boolean> listener) {
         coordinator.settle(map, key, candidate, listener);
+    }
+
+    private void requestPermit(
+            MapDescriptor map, Key key, Cell candidate, Consumer<CopyPermits.@Nullable Permit> listener) {
+        coordinator.requestPermit(map, key, candidate, listener);
     }
 
     /** What this member knows of its mesh; also if it is alone now, and was not always. */

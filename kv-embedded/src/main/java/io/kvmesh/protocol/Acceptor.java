@@ -30,6 +30,9 @@ public final class Acceptor {
     /** Above every origin, so that a version made of a timestamp covers all versions with that timestamp. */
     private static final NodeId LAST_ORIGIN = new NodeId(-1);
 
+    /** The permit of a copy that needs no ballot, such as a cell that a majority has had. It passes any floor. */
+    public static final Version CONFIRMED = new Version(Long.MAX_VALUE, LAST_ORIGIN);
+
     private final KeyRecords records = new KeyRecords(this::onEvicted);
 
     /** The floor from before a restart, and of keys whose promises lay far ahead. */
@@ -199,32 +202,49 @@ public final class Acceptor {
         /** The copy would come between a promise and its accept, which should arrive soon. */
         BLOCKED,
         /** The promise has blocked a copy before, and no accept has come. The key needs a Paxos repair. */
-        STALLED
+        STALLED,
+        /** A proposal that was computed without the copy may exist. The copy needs a permit, or a newer one. */
+        WITHHELD
     }
 
     /**
      * Step 3: whether a copy of this version may be stored. The driver calls {@link #copied} if it stores it.
      *
-     * <p>The copy passes the floor. That is safe if a majority has had the cell, or if it comes from the replica that
-     * this one replaces. "Limits" in docs/protocol.md says what any other copy can do.
+     * @param stored as for {@link #accept}; {@link Version#NONE} if the driver does not know it
+     * @param permit {@link #CONFIRMED}; or the ballot of a {@link CasMachine.Mode#PERMIT} round that ended with this
+     *     cell; or {@link Version#NONE}
      */
-    public Copy admitCopy(KeyOfMap key, Version version, long nowNanos) {
+    public Copy admitCopy(KeyOfMap key, Version version, Version stored, Version permit, long nowNanos) {
+        if (withholds(key, version, stored, permit)) {
+            return Copy.WITHHELD;
+        }
         KeyRecord record = records.find(key);
-        if (record == null || !forbids(record, version)) {
+        if (record == null || !forbids(record, version) || isBallot(permit)) {
             return Copy.ADMITTED;
         }
         if (nowNanos - record.usedNanos > KeyRecords.RETAINED_NANOS) {
             // The floor takes the promise over. It rejects the promised ballot itself, which the copy may undercut.
             records.evict(key);
-            return Copy.ADMITTED;
+            return withholds(key, version, stored, permit) ? Copy.WITHHELD : Copy.ADMITTED;
         }
         record.blockedCopies = Math.min(3, record.blockedCopies + 1);
         // Only once: without a quorum the repair fails, and its prepares would renew the promise for ever.
         return record.blockedCopies == 2 ? Copy.STALLED : Copy.BLOCKED;
     }
 
+    /** Whether {@link #admitCopy} would say {@link Copy#WITHHELD} at once. Changes nothing. */
+    public boolean withholds(KeyOfMap key, Version version, Version stored, Version permit) {
+        // Without a ballot, a promise that is still in a record makes the copy wait instead.
+        Version promise = promiseOf(key, isBallot(permit) ? records.find(key) : null);
+        return version.isNewerThan(stored) && promise.isNewerThan(Version.max(version, permit));
+    }
+
+    private static boolean isBallot(Version permit) {
+        return !permit.equals(Version.NONE) && !permit.equals(CONFIRMED);
+    }
+
     /** Whether a promise that was evicted, lost in a restart or inherited may be above a version. */
-    public boolean isBelowFloor(KeyOfMap key, Version version) {
+    private boolean isBelowFloor(KeyOfMap key, Version version) {
         return promiseOf(key, null).isNewerThan(version);
     }
 

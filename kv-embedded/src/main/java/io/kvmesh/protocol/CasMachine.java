@@ -37,7 +37,12 @@ public final class CasMachine implements Machine {
         /** Blind writes only. */
         BLIND,
         /** A read or a repair. It hears all replicas: a rewrite could hide a write at ONE that only one of them has. */
-        REPAIR
+        REPAIR,
+        /**
+         * A permit for a copy (step 3). It needs the promises of all replicas, and proposes nothing. It completes with
+         * the newest cell and a ballot: no proposal between those two is stored, and none can be any more.
+         */
+        PERMIT
     }
 
     enum State {
@@ -186,6 +191,10 @@ public final class CasMachine implements Machine {
             base = candidate;
             table = AppliedTable.better(table, AppliedTable.lost(candidate.version()));
         }
+        if (mode == Mode.PERMIT) {
+            permit();
+            return;
+        }
         if (mayBuildOnBase()) {
             table = table.with(Version.of(base));
         } else if (mode != Mode.BLIND) {
@@ -197,6 +206,23 @@ public final class CasMachine implements Machine {
             evaluate();
         } else {
             resolve(first.votes().version(), morePromisesMayCome);
+        }
+    }
+
+    /**
+     * A copy can make a blind write visible that a majority has rejected, so its coordinator must not count votes (I3).
+     * A copy leaves a lost table for that reason. The replicas that have the cell already need one before the prepare.
+     */
+    private void permit() {
+        Cell cell = Objects.requireNonNull(base, "a permit is asked for an offered cell");
+        Quorum quorum = prepare().round().quorum();
+        long unmarked = prepare().holdersWithOlderTable(cell.version());
+        if (unmarked == 0) {
+            evaluate();
+        } else {
+            AppliedTable lost = AppliedTable.lost(cell.version());
+            out.send(exchanges++, quorum.list(unmarked), new Request.Accept(Request.Kind.WRITE_BACK, cell, lost));
+            retry(Retry.CONTENTION);
         }
     }
 
@@ -292,7 +318,9 @@ public final class CasMachine implements Machine {
         PrepareRound promises = prepare();
         Version baseVersion = Version.of(base);
         boolean inDoubt = isInDoubt();
-        if (next != null) {
+        if (mode == Mode.PERMIT) {
+            complete(base);
+        } else if (next != null) {
             propose(next, true);
         } else if (inDoubt || !promises.isChosen(baseVersion)) {
             // An earlier proposal can still be chosen until a higher ballot is.

@@ -153,6 +153,16 @@ final class PrepareRound {
         return lacking;
     }
 
+    /** The replicas that have promised, and have this cell with a table from before it. */
+    long holdersWithOlderTable(Version version) {
+        long holders = 0;
+        for (int i = 0; i < promises.length; i++) {
+            Reply.Promise promise = promises[i];
+            holders |= promise != null && version.isNewerThan(promise.table().ballot()) ? 1L << i : 0;
+        }
+        return holders & ~lacking(version);
+    }
+
     /** Whether a quorum has this very cell. */
     boolean isChosen(Version version) {
         return quorum.isReachedBy(promised & ~lacking(version));

@@ -23,6 +23,7 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.List;
+import java.util.Objects;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
@@ -56,6 +57,15 @@ final class Briefing {
     private final PeerId target;
     private final Question.Patience patience;
     private final Runnable betweenSteps;
+    private final Kind kind;
+    private long oldestWithheldMicros = Long.MAX_VALUE;
+
+    enum Kind {
+        /** The ring waits for it, and this member may have the last copy of a write. So its cells pass any floor. */
+        OWED,
+        /** It only saves a later briefing work, and leaves to that one what a floor keeps out. */
+        ROUTINE
+    }
 
     /** Keys that follow each other. */
     private static final class Run {
@@ -72,7 +82,14 @@ final class Briefing {
      * @param isWanted whether the briefing is still of use
      * @param betweenSteps may let time pass
      */
-    Briefing(RepairSeams seams, ClusterView view, PeerId target, BooleanSupplier isWanted, Runnable betweenSteps) {
+    Briefing(
+            RepairSeams seams,
+            ClusterView view,
+            PeerId target,
+            Kind kind,
+            BooleanSupplier isWanted,
+            Runnable betweenSteps) {
+        this.kind = kind;
         this.seams = seams;
         this.view = view;
         this.target = target;
@@ -104,6 +121,11 @@ final class Briefing {
                 betweenSteps.run();
             }
         }
+    }
+
+    /** No cell that the other member has withheld so far is older; the greatest number if it has withheld none. */
+    long oldestWithheldMicros() {
+        return oldestWithheldMicros;
     }
 
     /** The next runs, which are taken from what is left. */
@@ -184,12 +206,21 @@ final class Briefing {
                 .collect(Collectors.toCollection(ArrayList::new));
         List<KeyedCell> sent = new ArrayList<>();
 
-        new CellTransfer(
-                        seams,
-                        map,
-                        new MovedCells(),
-                        new Question.Patience(FIRST_ANSWER_NANOS, patience.lasts(), () -> hurry(map, sent)))
-                .push(target.node(), wanted, sent::add, this::isInDoubt);
+        CellTransfer transfer = new CellTransfer(
+                seams,
+                map,
+                new MovedCells(),
+                new Question.Patience(FIRST_ANSWER_NANOS, patience.lasts(), () -> hurry(map, sent)));
+        transfer.push(
+                target.node(),
+                wanted,
+                sent::add,
+                this::isInDoubt,
+                cell -> kind == Kind.OWED || CellTransfer.needsNoPermit(view, map, cell.key()));
+        for (Key key : transfer.dropWithheld()) {
+            long micros = Objects.requireNonNull(run.versions.get(key)).timestampMicros();
+            oldestWithheldMicros = Math.min(oldestWithheldMicros, micros);
+        }
     }
 
     /**

@@ -184,7 +184,7 @@ public final class Briefings {
                     if (state.attendance().next() == null) {
                         awaitHints(target.node(), isWanted);
                     }
-                    brief(view, target, each.getValue(), isWanted, () -> {});
+                    brief(view, target, each.getValue(), Briefing.Kind.OWED, isWanted);
                     briefed.add(target);
                     left.remove(target.node());
                     tell(view, left.keySet());
@@ -225,7 +225,7 @@ public final class Briefings {
                 .forEach((node, partitions) -> {
                     try {
                         restedNanos = seams.clock().monotonicNanos();
-                        brief(view, runOf(view, node), partitions, isWanted, this::rest);
+                        brief(view, runOf(view, node), partitions, Briefing.Kind.ROUTINE, isWanted);
                     } catch (KvException e) {
                         LOG.debug("Member {} is briefed next time", node, e);
                     }
@@ -287,8 +287,9 @@ public final class Briefings {
 
     /** Seals what is brought about once a second, so that a briefing that is cut off is not in vain. */
     private void brief(
-            ClusterView view, PeerId target, BitSet partitions, BooleanSupplier isWanted, Runnable betweenSteps) {
-        Briefing briefing = new Briefing(seams, view, target, isWanted, betweenSteps);
+            ClusterView view, PeerId target, BitSet partitions, Briefing.Kind kind, BooleanSupplier isWanted) {
+        Runnable betweenSteps = kind == Briefing.Kind.ROUTINE ? this::rest : () -> {};
+        Briefing briefing = new Briefing(seams, view, target, kind, isWanted, betweenSteps);
         long[] since = sinceMicros.computeIfAbsent(
                 target.node(),
                 absent -> LongStream.generate(() -> Long.MIN_VALUE)
@@ -322,7 +323,7 @@ public final class Briefings {
             if (!isReady.getAsBoolean()) {
                 throw new StoreException("this member may lack something itself");
             }
-            brought.stream().forEach(partition -> since[partition] = Long.MAX_VALUE);
+            brought.stream().forEach(partition -> since[partition] = briefing.oldestWithheldMicros());
         }
     }
 

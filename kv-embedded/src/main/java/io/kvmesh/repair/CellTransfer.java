@@ -1,25 +1,46 @@
 package io.kvmesh.repair;
 
 import io.kvmesh.codec.ByteReader;
+import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.NodeId;
+import io.kvmesh.model.Version;
+import io.kvmesh.replica.CopyPermits.Permit;
 import io.kvmesh.replica.PageMessages.KeyedCell;
 import io.kvmesh.replica.ReplicaMessages;
+import io.kvmesh.storage.Clearings;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
 import java.util.function.Predicate;
 
 /**
  * Moves cells between this member and others: fetches what they have, pushes what this one has. Used by one job. What
  * is moved is written like any other cell, so the newest stays whatever comes in which order.
+ *
+ * <p>A replica withholds a cell that is not confirmed and lies below its floor. Such cells are collected, and {@link
+ * #spreadWithPermits} brings them to all replicas at once: the promises of a permit would block any later copy.
  */
 final class CellTransfer {
+    private static final int PERMITS_AT_ONCE_MAX = 32;
+    private static final int PERMIT_ATTEMPTS_MAX = 3;
+
     private final RepairSeams seams;
     private final MapId map;
     private final MovedCells moved;
     private final Question.Patience patience;
+
+    /** Only the keys: the values of a whole window may not fit into memory. With the member that has the cell. */
+    private final TreeMap<Key, NodeId> withheld = new TreeMap<>();
 
     /** @param moved counts what this moves */
     CellTransfer(RepairSeams seams, MapId map, MovedCells moved, Question.Patience patience) {
@@ -33,23 +54,28 @@ final class CellTransfer {
      * Takes over the cells of some keys from a member; {@code keys} is used up.
      *
      * @param isInDoubt see {@link RepairSeams#settle}
+     * @param isConfirmed whether a cell passes any floor, see {@link io.kvmesh.protocol.Acceptor#CONFIRMED}
      */
-    void fetch(NodeId from, List<Key> keys, Predicate<KeyedCell> isInDoubt) {
+    void fetch(NodeId from, List<Key> keys, Predicate<KeyedCell> isInDoubt, Predicate<KeyedCell> isConfirmed) {
         while (!keys.isEmpty()) {
-            List<Key> asked = new ArrayList<>(keys.subList(0, countUpTo(keys, MerkleMessages.PAGE_BYTES_MAX)));
-            int askedCount = asked.size();
-            List<KeyedCell> cells = Question.compare(
-                    seams,
-                    from,
-                    patience,
-                    MerkleMessages.cells(map, asked),
-                    reply -> MerkleMessages.readFound(reply, asked));
-            keys.subList(0, askedCount - asked.size()).clear();
+            List<KeyedCell> cells = askFor(from, keys);
             seams.settle(map, cells.stream().filter(isInDoubt).toList());
-            LocalWrites.write(seams, map, cells);
-            moved.fetched += cells.size();
-            seams.pay(cells.stream().mapToLong(CellTransfer::bytesOf).sum());
+            deliver(self(), cells, unconfirmed(cells, isConfirmed)).forEach(key -> withheld.put(key, from));
         }
+    }
+
+    /** The cells that another member has of the first keys, which are removed from the list. */
+    private List<KeyedCell> askFor(NodeId from, List<Key> keys) {
+        List<Key> asked = new ArrayList<>(keys.subList(0, countUpTo(keys, MerkleMessages.PAGE_BYTES_MAX)));
+        int askedCount = asked.size();
+        List<KeyedCell> cells = Question.compare(
+                seams,
+                from,
+                patience,
+                MerkleMessages.cells(map, asked),
+                reply -> MerkleMessages.readFound(reply, asked));
+        keys.subList(0, askedCount - asked.size()).clear();
+        return cells;
     }
 
     private static int countUpTo(List<Key> keys, int bytesMax) {
@@ -66,7 +92,12 @@ final class CellTransfer {
      * @param keys what may have to go there; it is used up
      * @param isWanted decides when the present cell was read
      */
-    void push(NodeId to, List<Key> keys, Predicate<KeyedCell> isWanted, Predicate<KeyedCell> isInDoubt) {
+    void push(
+            NodeId to,
+            List<Key> keys,
+            Predicate<KeyedCell> isWanted,
+            Predicate<KeyedCell> isInDoubt,
+            Predicate<KeyedCell> isConfirmed) {
         while (!keys.isEmpty()) {
             List<KeyedCell> batch = new ArrayList<>();
             long bytes = 0;
@@ -83,11 +114,147 @@ final class CellTransfer {
             keys.subList(0, taken).clear();
             if (!batch.isEmpty()) {
                 seams.settle(map, batch.stream().filter(isInDoubt).toList());
-                Question.compare(seams, to, patience, MerkleMessages.push(map, batch), ByteReader::remaining);
-                moved.pushed += batch.size();
-                seams.pay(bytes);
+                deliver(to, batch, unconfirmed(batch, isConfirmed)).forEach(key -> withheld.put(key, self()));
             }
         }
+    }
+
+    /** Each proposal of a pair was prepared at both replicas. A permit cannot cover the many keys of a clearing. */
+    static boolean needsNoPermit(ClusterView view, MapId map, Key key) {
+        return view.replicas(key.partition()).size() <= 2 || map.equals(Clearings.MAP.id());
+    }
+
+    private static Map<Key, Version> unconfirmed(List<KeyedCell> cells, Predicate<KeyedCell> isConfirmed) {
+        Map<Key, Version> permits = new TreeMap<>();
+        cells.stream().filter(isConfirmed.negate()).forEach(each -> permits.put(each.key(), Version.NONE));
+        return permits;
+    }
+
+    /**
+     * Brings the withheld cells to some replicas, or newer ones of their keys.
+     *
+     * @return whether none is left. It stops at the first keys for which not all replicas promise
+     */
+    boolean spreadWithPermits(List<NodeId> replicas) {
+        while (!withheld.isEmpty()) {
+            List<Key> keys =
+                    withheld.keySet().stream().limit(PERMITS_AT_ONCE_MAX).toList();
+            List<KeyedCell> open = withheldCells(keys);
+            for (int attempt = 0; attempt < PERMIT_ATTEMPTS_MAX && !open.isEmpty(); attempt++) {
+                Set<Key> done = spread(seams.permitsFor(map, open), replicas);
+                open.removeIf(each -> done.contains(each.key()));
+            }
+            if (!open.isEmpty()) {
+                return false;
+            }
+            keys.forEach(withheld::remove);
+        }
+        return true;
+    }
+
+    /** Returns the keys whose cells no replica has withheld. */
+    private Set<Key> spread(Map<Key, Permit> given, List<NodeId> replicas) {
+        List<KeyedCell> cells = new ArrayList<>();
+        Map<Key, Version> ballots = new TreeMap<>();
+        given.forEach((key, permit) -> {
+            cells.add(new KeyedCell(key, permit.cell()));
+            ballots.put(key, permit.ballot());
+        });
+        Set<Key> done = new TreeSet<>(ballots.keySet());
+        for (List<KeyedCell> page : pagesOf(cells)) {
+            replicas.forEach(replica -> deliver(replica, page, ballots).forEach(done::remove));
+        }
+        return done;
+    }
+
+    /** Brings the withheld cells to some replicas past their floors, for a member that is about to drop them. */
+    void spreadRegardless(List<NodeId> replicas) {
+        for (NodeId replica : replicas) {
+            push(replica, new ArrayList<>(withheld.keySet()), cell -> true, cell -> false, cell -> true);
+        }
+    }
+
+    /** Forgets the withheld cells, and returns their keys. */
+    List<Key> dropWithheld() {
+        List<Key> keys = List.copyOf(withheld.keySet());
+        withheld.clear();
+        return keys;
+    }
+
+    private List<KeyedCell> withheldCells(List<Key> keys) {
+        List<KeyedCell> cells = new ArrayList<>();
+        Map<NodeId, List<Key>> remote = new TreeMap<>();
+        for (Key key : keys) {
+            NodeId source = Objects.requireNonNull(withheld.get(key));
+            if (source.equals(self())) {
+                Optional.ofNullable(seams.engine().read(map, key))
+                        .ifPresent(cell -> cells.add(new KeyedCell(key, cell)));
+            } else {
+                remote.computeIfAbsent(source, absent -> new ArrayList<>()).add(key);
+            }
+        }
+        remote.forEach((source, left) -> {
+            while (!left.isEmpty()) {
+                cells.addAll(askFor(source, left));
+            }
+        });
+        return cells;
+    }
+
+    /**
+     * Has a member store one page of cells, and returns the keys of those that it withheld.
+     *
+     * @param permits see {@link io.kvmesh.replica.Replica#copyAll}
+     */
+    private Collection<Key> deliver(NodeId to, List<KeyedCell> cells, Map<Key, Version> permits) {
+        Collection<Key> refused;
+        if (to.equals(self())) {
+            refused = LocalWrites.write(seams, map, cells, permits);
+            moved.fetched += cells.size() - refused.size();
+        } else {
+            // Without a session the version is 0, and the next session may begin before the request is sent.
+            int version = seams.messenger().versionWith(to);
+            boolean isOld = version != 0 && version < MerkleMessages.PERMITS_VERSION;
+            refused = send(to, cells, isOld ? Map.of() : permits);
+            moved.pushed += cells.size() - refused.size();
+        }
+        seams.pay(cells.stream().mapToLong(CellTransfer::bytesOf).sum());
+        return refused;
+    }
+
+    private List<Key> send(NodeId to, List<KeyedCell> cells, Map<Key, Version> permits) {
+        List<KeyedCell> confirmed = new ArrayList<>();
+        List<KeyedCell> others = new ArrayList<>();
+        cells.forEach(each -> (permits.containsKey(each.key()) ? others : confirmed).add(each));
+        if (!confirmed.isEmpty()) {
+            Question.compare(seams, to, patience, MerkleMessages.push(map, confirmed), ByteReader::remaining);
+        }
+        if (others.isEmpty()) {
+            return List.of();
+        }
+        ByteWriter question = MerkleMessages.pushUnconfirmed(map, others, permits);
+        return Question.compare(seams, to, patience, question, reply -> MerkleMessages.readWithheld(reply, others))
+                .stream()
+                .map(KeyedCell::key)
+                .toList();
+    }
+
+    private static List<List<KeyedCell>> pagesOf(List<KeyedCell> cells) {
+        List<List<KeyedCell>> pages = new ArrayList<>();
+        long bytes = MerkleMessages.PAGE_BYTES_MAX;
+        for (KeyedCell each : cells) {
+            if (bytes >= MerkleMessages.PAGE_BYTES_MAX) {
+                pages.add(new ArrayList<>());
+                bytes = 0;
+            }
+            pages.get(pages.size() - 1).add(each);
+            bytes += bytesOf(each);
+        }
+        return pages;
+    }
+
+    private NodeId self() {
+        return seams.view().get().self();
     }
 
     private static long bytesOf(KeyedCell each) {

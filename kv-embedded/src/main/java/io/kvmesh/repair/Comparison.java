@@ -25,7 +25,8 @@ import java.util.TreeMap;
  *   <li>Of all these leaves the keys are listed and the cells moved, see {@link LeafExchange}.
  * </ol>
  *
- * At the end every one of them holds the newest cell that any of them held of any key when the comparison began.
+ * At the end every one of them holds the newest cell that any of them held of any key when the comparison began, unless
+ * the result says that it is incomplete.
  */
 final class Comparison {
     /** What is done about differences. */
@@ -63,8 +64,10 @@ final class Comparison {
      * @param openings what each of the others said of itself
      * @param withheld cells that were not pushed, see {@link LeafExchange}
      * @param undecided whether nobody can say yet of some cells if they are to be pushed
+     * @param incomplete see {@link LeafExchange#isIncomplete}
      */
-    record Compared(long beginMicros, Map<NodeId, Opening> openings, long withheld, boolean undecided) {}
+    record Compared(
+            long beginMicros, Map<NodeId, Opening> openings, long withheld, boolean undecided, boolean incomplete) {}
 
     /** @param moved counts what this moves, also if it fails */
     Comparison(
@@ -108,13 +111,14 @@ final class Comparison {
             leaves.put(peer, differingLeaves(peer, scope, own));
         }
         if (leaves.values().stream().allMatch(BitSet::isEmpty)) {
-            return new Compared(beginMicros, openings, 0, false);
+            return new Compared(beginMicros, openings, 0, false, false);
         }
         long undecidedBeforeMicros = undecidedBeforeMicros(openings.values(), beginMicros);
         LeafExchange exchange =
                 new LeafExchange(seams, scope, own.levels(), leaves, mode, undecidedBeforeMicros, moved);
         exchange.run(leftOut);
-        return new Compared(beginMicros, openings, exchange.withheld(), exchange.isUndecided());
+        return new Compared(
+                beginMicros, openings, exchange.withheld(), exchange.isUndecided(), exchange.isIncomplete());
     }
 
     private long countsFromMicros(Collection<Opening> openings) {

@@ -15,6 +15,7 @@ import io.kvmesh.repair.MerkleMessages.Entry;
 import io.kvmesh.repair.MerkleMessages.EntryPage;
 import io.kvmesh.repair.MerkleMessages.Opening;
 import io.kvmesh.replica.PageMessages.KeyedCell;
+import io.kvmesh.replica.RingFence;
 import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.List;
@@ -33,6 +34,8 @@ import org.jspecify.annotations.Nullable;
  *       window ends where the shortest list ends. A replica that does not differ in a leaf has the same as this one.
  *   <li>Cells of which another replica has the newest are fetched, from one that has it.
  *   <li>What this member then has is pushed to each replica that has it older, or not at all.
+ *   <li>Cells that a floor has kept out get a permit, which takes all replicas. Without one they stay where they are,
+ *       unless this member is about to drop them.
  * </ol>
  *
  * <p>Without fetching ({@link Mode#PUSH_ONLY}) a cell is withheld that a replica lacks and that is older than what
@@ -55,6 +58,8 @@ final class LeafExchange {
     private final TreeSet<Key> withheld = new TreeSet<>();
     private long withheldBefore;
     private boolean undecided;
+    private boolean incomplete;
+    private boolean permitsFailed;
 
     /**
      * @param leaves for each of the other replicas the leaves in which it differs, of a tree of so many levels
@@ -90,6 +95,11 @@ final class LeafExchange {
         return undecided;
     }
 
+    /** Whether a replica still lacks a cell, because its floor kept that out and no permit was given. */
+    boolean isIncomplete() {
+        return incomplete;
+    }
+
     /**
      * Evens them out, but for some keys.
      *
@@ -102,10 +112,37 @@ final class LeafExchange {
             leftOut.forEach(window.keys::remove);
             window.fetch();
             window.push();
+            passFloors();
             withheldBefore += withheld.size();
             withheld.clear();
             from = window.end;
         }
+    }
+
+    private void passFloors() {
+        ClusterView view = seams.view().get();
+        List<NodeId> targets = new ArrayList<>(leaves.keySet());
+        if (mode.takes()) {
+            targets.add(view.self());
+        }
+        // A replica that is still fetching the partition gives no promise, but accepts proposals.
+        boolean hearsAll = targets.containsAll(view.ring().replicasOf(scope.partition()))
+                && (!mode.takes() || view.isSettled(scope.partition()));
+        if (hearsAll && !permitsFailed) {
+            permitsFailed = !transfer.spreadWithPermits(targets);
+        }
+        if (mode.takes()) {
+            incomplete |= !transfer.dropWithheld().isEmpty();
+        } else {
+            transfer.spreadRegardless(targets);
+            transfer.dropWithheld();
+        }
+    }
+
+    /** Such a member promises nothing until it has every cell that it may have acknowledged. */
+    private boolean isRebuilding() {
+        RingFence fence = seams.replica().fence();
+        return fence.admitRead(scope.partition(), fence.epoch()) == RingFence.Verdict.REBUILDING;
     }
 
     private Window window(Key from) {
@@ -195,7 +232,7 @@ final class LeafExchange {
                     fetched.add(key);
                 });
             }
-            wanted.forEach((peer, missing) -> transfer.fetch(peer, missing, this::isInDoubt));
+            wanted.forEach((peer, missing) -> transfer.fetch(peer, missing, this::isInDoubt, this::isConfirmed));
         }
 
         /** One of those that have the newest cell; several if their cells differ nevertheless. */
@@ -231,8 +268,8 @@ final class LeafExchange {
                     }
                 });
             }
-            targets.forEach(
-                    (peer, missing) -> transfer.push(peer, missing, cell -> isWanted(peer, cell), this::isInDoubt));
+            targets.forEach((peer, missing) ->
+                    transfer.push(peer, missing, cell -> isWanted(peer, cell), this::isInDoubt, this::isConfirmed));
         }
 
         /** Whether a cell was computed, no majority has it, and it is not known to be the newest of all replicas. */
@@ -243,17 +280,32 @@ final class LeafExchange {
             }
             ClusterView view = seams.view().get();
             List<NodeId> replicas = view.ring().replicasOf(scope.partition());
-            int heard = 0;
+            boolean hearsAll = replicas.stream().allMatch(replica -> isHeard(view, replica));
+            boolean isNewestOfAll = mode.takes() && hearsAll && view.isSettled(scope.partition());
+            return !isNewestOfAll && !isOnMajority(view, cell);
+        }
+
+        /** Whether a cell may pass floors without a permit. Cells of another ring never met these promises. */
+        private boolean isConfirmed(KeyedCell cell) {
+            ClusterView view = seams.view().get();
+            return mode == Mode.PUSH_ALL
+                    || CellTransfer.needsNoPermit(view, scope.map(), cell.key())
+                    || isRebuilding()
+                    || isOnMajority(view, cell);
+        }
+
+        private boolean isOnMajority(ClusterView view, KeyedCell cell) {
+            List<NodeId> replicas = view.ring().replicasOf(scope.partition());
             int having = 0;
             for (NodeId replica : replicas) {
-                if (replica.equals(view.self()) || leaves.containsKey(replica)) {
-                    Entry entry = listedBy(replica, cell.key());
-                    heard++;
-                    having += entry != null && entry.version().equals(version) ? 1 : 0;
-                }
+                Entry entry = isHeard(view, replica) ? listedBy(replica, cell.key()) : null;
+                having += entry != null && entry.version().equals(cell.cell().version()) ? 1 : 0;
             }
-            boolean isNewestOfAll = mode.takes() && heard == replicas.size() && view.isSettled(scope.partition());
-            return !isNewestOfAll && 2 * having <= replicas.size();
+            return 2 * having > replicas.size();
+        }
+
+        private boolean isHeard(ClusterView view, NodeId replica) {
+            return replica.equals(view.self()) || leaves.containsKey(replica);
         }
 
         /** What a replica had of a key when the window was listed. */

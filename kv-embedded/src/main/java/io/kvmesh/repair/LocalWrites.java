@@ -3,6 +3,7 @@ package io.kvmesh.repair;
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.OverloadedException;
 import io.kvmesh.api.StoreException;
+import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.Mutation;
@@ -12,6 +13,9 @@ import io.kvmesh.runtime.Signal;
 import io.kvmesh.storage.WriteCallback;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeSet;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
@@ -25,20 +29,31 @@ final class LocalWrites {
     private LocalWrites() {}
 
     /**
-     * Writes all of them, and waits until they are in the log.
+     * Writes cells that pass any floor, and waits until they are in the log.
      *
      * @throws StoreException if they cannot be stored
      */
     static void write(RepairSeams seams, MapId map, List<KeyedCell> cells) {
+        write(seams, map, cells, Map.of());
+    }
+
+    /**
+     * As the other one, for cells of which some may need a permit.
+     *
+     * @param permits see {@link io.kvmesh.replica.Replica#copyAll}
+     * @return the keys whose cells were withheld
+     */
+    static Set<Key> write(RepairSeams seams, MapId map, List<KeyedCell> cells, Map<Key, Version> permits) {
         List<Batch> begun = new ArrayList<>();
+        Set<Key> withheld = new TreeSet<>();
         for (int from = 0; from < cells.size(); from += BATCH_CELLS) {
             List<KeyedCell> some = cells.subList(from, Math.min(cells.size(), from + BATCH_CELLS));
             Batch batch = new Batch();
-            begin(seams, map, some, batch);
+            begin(seams, map, some, permits, withheld, batch);
             while (batch.failure instanceof OverloadedException) {
                 seams.jobs().pause(OVERLOAD_PAUSE_NANOS);
                 batch = new Batch();
-                begin(seams, map, some, batch);
+                begin(seams, map, some, permits, withheld, batch);
             }
             begun.add(batch);
         }
@@ -50,18 +65,31 @@ final class LocalWrites {
                 throw new StoreException("what other members have cannot be stored: " + reason.getMessage(), reason);
             }
         }
+        return withheld;
     }
 
-    /** Writes all of them at once, or none, without waiting. */
-    static void begin(RepairSeams seams, MapId map, List<KeyedCell> cells, WriteCallback callback) {
+    /**
+     * Writes all that are not withheld at once, or none, without waiting.
+     *
+     * @param withheld gets the keys of the others, before the callback is called
+     */
+    static void begin(
+            RepairSeams seams,
+            MapId map,
+            List<KeyedCell> cells,
+            Map<Key, Version> permits,
+            Set<Key> withheld,
+            WriteCallback callback) {
+        List<Mutation> copies = new ArrayList<>(cells.size());
+        cells.forEach(cell -> copies.add(new Mutation(map, cell.key(), cell.cell())));
         try {
-            seams.replica()
-                    .copyAll(
-                            cells.stream()
-                                    .map(cell -> new Mutation(map, cell.key(), cell.cell()))
-                                    .toList(),
-                            stalled -> repair(seams, stalled),
-                            callback);
+            withheld.addAll(seams.replica().withheld(copies, permits));
+            copies.removeIf(copy -> withheld.contains(copy.key()));
+            if (copies.isEmpty()) {
+                callback.onWritten(null);
+            } else {
+                seams.replica().copyAll(copies, permits, stalled -> repair(seams, stalled), callback);
+            }
         } catch (KvException e) {
             callback.onFailed(e);
         }

@@ -16,6 +16,10 @@ import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /** The payloads of comparisons, as docs/formats/repair.md states them. Stateless. */
@@ -28,6 +32,9 @@ final class MerkleMessages {
     static final int KEYS_MAX = 1_000;
     /** How many replicas a partition may have. */
     static final int REPLICAS_MAX = 64;
+
+    /** The protocol version that brought {@link MerkleKind#PUSH_UNCONFIRMED}. */
+    static final int PERMITS_VERSION = 6;
 
     static final int NODE_BYTES = 16;
     private static final int VERSION_BYTES = 16;
@@ -101,7 +108,38 @@ final class MerkleMessages {
     }
 
     static ByteWriter push(MapId map, List<KeyedCell> cells) {
-        ByteWriter writer = request(MerkleKind.PUSH).putLong(map.value()).putInt(cells.size());
+        return putCells(request(MerkleKind.PUSH), map, cells);
+    }
+
+    /** @param permits one for each cell */
+    static ByteWriter pushUnconfirmed(MapId map, List<KeyedCell> cells, Map<Key, Version> permits) {
+        ByteWriter writer = putCells(request(MerkleKind.PUSH_UNCONFIRMED), map, cells);
+        cells.forEach(each -> ReplicaMessages.putVersion(writer, Objects.requireNonNull(permits.get(each.key()))));
+        return writer;
+    }
+
+    static Map<Key, Version> readPermits(ByteReader from, List<KeyedCell> cells) {
+        Map<Key, Version> permits = new TreeMap<>();
+        cells.forEach(each -> permits.put(each.key(), ReplicaMessages.readVersion(from)));
+        return permits;
+    }
+
+    static void putWithheld(ByteWriter to, List<KeyedCell> cells, Set<Key> withheld) {
+        BitSet positions = new BitSet();
+        for (int i = 0; i < cells.size(); i++) {
+            positions.set(i, withheld.contains(cells.get(i).key()));
+        }
+        to.putSizedBytes(positions.toByteArray());
+    }
+
+    static List<KeyedCell> readWithheld(ByteReader from, List<KeyedCell> cells) {
+        return BitSet.valueOf(from.readSizedBytes()).get(0, cells.size()).stream()
+                .mapToObj(cells::get)
+                .toList();
+    }
+
+    private static ByteWriter putCells(ByteWriter writer, MapId map, List<KeyedCell> cells) {
+        writer.putLong(map.value()).putInt(cells.size());
         for (KeyedCell each : cells) {
             writer.putSizedBytes(each.key().bytes());
             ReplicaMessages.putCell(writer, each.cell());
@@ -387,7 +425,9 @@ final class MerkleMessages {
         /** Which of these versions does the member lack? */
         OFFER(12),
         /** Makes sure that what a briefing brought lasts. */
-        BRIEFED(13);
+        BRIEFED(13),
+        /** Takes over cells that no majority is known to have, and tells which of them need a permit. */
+        PUSH_UNCONFIRMED(14);
 
         private static final MerkleKind[] KINDS = values();
 

@@ -25,6 +25,9 @@ import io.kvmesh.transport.Verb;
 import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeSet;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -66,7 +69,7 @@ public final class MerkleService {
         Lane lane = switch (kind) {
             case OPEN, SEAL -> Lane.FLUSH;
             // A member that stops waits for these, and must not wait for a flush or a merge.
-            case RUNS, OFFER, PUSH, BRIEFED -> Lane.READ;
+            case RUNS, OFFER, PUSH, PUSH_UNCONFIRMED, BRIEFED -> Lane.READ;
             case HISTORY -> Lane.CONTROL;
             default -> Lane.COMPACT;
         };
@@ -86,7 +89,7 @@ public final class MerkleService {
                 case CHILDREN -> onChildren(request, body);
                 case LIST -> onList(request, body);
                 case CELLS -> onCells(request, body);
-                case PUSH -> onPush(request, body);
+                case PUSH, PUSH_UNCONFIRMED -> onPush(request, kind, body);
                 case SEAL -> onSeal(request, body);
                 case MARK -> onMark(request, body);
                 case RUNS -> answer(request, SMALL_REPLY_BYTES, reply -> Briefing.answerRuns(seams, body, reply));
@@ -172,9 +175,11 @@ public final class MerkleService {
         answer(request, SMALL_REPLY_BYTES + bytes, reply -> MerkleMessages.putFound(reply, found));
     }
 
-    private void onPush(InboundRequest request, ByteReader body) {
+    private void onPush(InboundRequest request, MerkleKind kind, ByteReader body) {
         MapId map = readMap(body);
         List<KeyedCell> cells = MerkleMessages.readCells(body);
+        boolean isConfirmed = kind == MerkleKind.PUSH;
+        Map<Key, Version> permits = isConfirmed ? Map.of() : MerkleMessages.readPermits(body, cells);
         ClusterView view = seams.view().get();
         for (KeyedCell each : cells) {
             requirePartition(each.key().partition());
@@ -183,10 +188,15 @@ public final class MerkleService {
                 return;
             }
         }
-        LocalWrites.begin(seams, map, cells, new WriteCallback() {
+        Set<Key> withheld = new TreeSet<>();
+        LocalWrites.begin(seams, map, cells, permits, withheld, new WriteCallback() {
             @Override
             public void onWritten(@Nullable Version newer) {
-                answer(request, SMALL_REPLY_BYTES, reply -> {});
+                answer(request, SMALL_REPLY_BYTES, reply -> {
+                    if (!isConfirmed) {
+                        MerkleMessages.putWithheld(reply, cells, withheld);
+                    }
+                });
             }
 
             @Override

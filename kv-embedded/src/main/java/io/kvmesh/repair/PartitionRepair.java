@@ -95,7 +95,9 @@ final class PartitionRepair {
     private Result run(List<NodeId> peers, boolean all) {
         try {
             Compared compared = new Comparison(seams, history, map, partition, peers, Mode.BOTH_WAYS, moved).run();
-            if (all) {
+            if (all && compared.incomplete()) {
+                throw new StoreException("a cell that no majority has needs a promise of every replica to be copied");
+            } else if (all) {
                 state(compared);
             }
             return new Result(all, moved.fetched, moved.pushed, null);

@@ -1,8 +1,10 @@
 package io.kvmesh.repair;
 
 import io.kvmesh.membership.ClusterView;
+import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.MapId;
+import io.kvmesh.replica.CopyPermits;
 import io.kvmesh.replica.PageMessages.KeyedCell;
 import io.kvmesh.replica.Replica;
 import io.kvmesh.replica.Settler;
@@ -16,7 +18,9 @@ import io.kvmesh.transport.Messenger;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
+import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 
@@ -35,7 +39,8 @@ public record RepairSeams(
         Clock clock,
         Scheduler scheduler,
         Jobs jobs,
-        Settler settler) {
+        Settler settler,
+        CopyPermits permits) {
     /**
      * How many bytes of records a comparison reads, or moves, in a second: little beside what the disk and one
      * processor can do, so that those who wait for answers do not notice.
@@ -57,7 +62,7 @@ public record RepairSeams(
      * Has replicas agree on keys before cells are copied that may be proposals which failed. A mere copy could give
      * such a cell a majority, while a replica that was not heard has a newer proposal that was computed without it.
      *
-     * <p>Returns also if no majority answers: then a cell may be the last copy of a value, and must not be left behind.
+     * <p>Returns also if no majority answers. The floor then keeps such a cell out, unless it is sent as confirmed.
      */
     void settle(MapId map, List<KeyedCell> cells) {
         if (map.equals(Clearings.MAP.id())) {
@@ -90,6 +95,25 @@ public record RepairSeams(
         }
         ends.forEach(jobs::await);
         return failed;
+    }
+
+    /** Asks for permits for some cells at once, and returns those that were given. */
+    Map<Key, CopyPermits.Permit> permitsFor(MapId map, List<KeyedCell> cells) {
+        MapDescriptor descriptor = Objects.requireNonNull(engine.map(map));
+        Map<Key, CopyPermits.Permit> given = Collections.synchronizedMap(new TreeMap<>());
+        List<Signal> ends = new ArrayList<>();
+        for (KeyedCell each : cells) {
+            Signal end = new Signal();
+            ends.add(end);
+            permits.request(descriptor, each.key(), each.cell(), permit -> {
+                if (permit != null) {
+                    given.put(each.key(), permit);
+                }
+                end.fire();
+            });
+        }
+        ends.forEach(jobs::await);
+        return given;
     }
 
     /** Lets a job wait until so many bytes are paid for. They cost more if others use the engine meanwhile. */

@@ -29,7 +29,10 @@ import io.kvmesh.storage.StorageEngine.WriteGate;
 import io.kvmesh.storage.WriteCallback;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
+import java.util.TreeSet;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -227,26 +230,53 @@ public final class Replica {
     /**
      * Stores cells of one map that other members have, for repair and streaming.
      *
+     * @param permits by key, see {@link Acceptor#admitCopy}. A cell without an entry is {@link Acceptor#CONFIRMED}
      * @param onStalled gets each cell that a promise keeps out for long. The copy succeeds after a Paxos repair of it
-     * @throws OverloadedException if a promise or a lease keeps one of them out. Nothing is stored then
+     * @throws OverloadedException if a promise, the floor or a lease keeps one of them out. Nothing is stored then
      */
-    public void copyAll(List<Mutation> cells, Consumer<Mutation> onStalled, WriteCallback callback) {
+    public void copyAll(
+            List<Mutation> cells, Map<Key, Version> permits, Consumer<Mutation> onStalled, WriteCallback callback) {
         List<Mutation> stalled = new ArrayList<>(0);
-        if (!engine.writeAllIf(cells, new CopyGate(cells, stalled), callback)) {
+        if (!engine.writeAllIf(cells, new CopyGate(cells, permits, stalled), callback)) {
             stalled.forEach(onStalled);
             throw new OverloadedException("a key that is copied is being changed or leased; retry after a pause");
         }
     }
 
+    /** The keys of those copies that {@link #copyAll} would refuse until they have a permit, or a newer one. */
+    public Set<Key> withheld(List<Mutation> cells, Map<Key, Version> permits) {
+        Set<Key> withheld = new TreeSet<>();
+        for (Mutation copy : cells) {
+            Version permit = permits.get(copy.key());
+            if (permit != null && engine.exclusively(() -> withholds(copy, permit))) {
+                withheld.add(copy.key());
+            }
+        }
+        return withheld;
+    }
+
+    private boolean withholds(Mutation copy, Version permit) {
+        KeyOfMap key = new KeyOfMap(copy.map(), copy.key());
+        return acceptor.withholds(key, copy.cell().version(), storedNear(key, copy.cell()), permit);
+    }
+
+    /** {@link Version#NONE} if only the disk can tell. That costs at most a permit which the copy did not need. */
+    private Version storedNear(KeyOfMap key, Cell copy) {
+        Version stored = engine.storedVersionNear(key.map(), key.key(), copy.version());
+        return StorageEngine.needsDisk(stored) ? Version.NONE : stored;
+    }
+
     /** Judges all cells when the engine asks about the first, so that the acceptor notes none unless all are stored. */
     private final class CopyGate implements WriteGate {
         private final List<Mutation> cells;
+        private final Map<Key, Version> permits;
         private final List<Mutation> stalled;
         private final long nowNanos = clock.monotonicNanos();
         private boolean judged;
 
-        CopyGate(List<Mutation> cells, List<Mutation> stalled) {
+        CopyGate(List<Mutation> cells, Map<Key, Version> permits, List<Mutation> stalled) {
             this.cells = cells;
+            this.permits = permits;
             this.stalled = stalled;
         }
 
@@ -266,20 +296,22 @@ public final class Replica {
         }
 
         private boolean isUnpromised(Mutation copy) {
-            boolean admitted = isUnpromised(new KeyOfMap(copy.map(), copy.key()), copy.cell());
+            Version permit = permits.getOrDefault(copy.key(), Acceptor.CONFIRMED);
+            boolean admitted = isUnpromised(new KeyOfMap(copy.map(), copy.key()), copy.cell(), permit);
             Version until = newClearing(copy);
             if (until != null) {
                 MapId cleared = Clearings.mapOf(copy.key());
                 for (KeyOfMap key :
                         acceptor.keysPromisedAbove(cleared, copy.key().partition(), until)) {
-                    admitted &= isUnpromised(key, Cell.tombstone(until));
+                    admitted &= isUnpromised(key, Cell.tombstone(until), Acceptor.CONFIRMED);
                 }
             }
             return admitted;
         }
 
-        private boolean isUnpromised(KeyOfMap key, Cell cell) {
-            Acceptor.Copy verdict = acceptor.admitCopy(key, cell.version(), nowNanos);
+        private boolean isUnpromised(KeyOfMap key, Cell cell, Version permit) {
+            Version stored = permit.equals(Acceptor.CONFIRMED) ? Version.NONE : storedNear(key, cell);
+            Acceptor.Copy verdict = acceptor.admitCopy(key, cell.version(), stored, permit, nowNanos);
             if (verdict == Acceptor.Copy.STALLED) {
                 stalled.add(new Mutation(key.map(), key.key(), cell));
             }

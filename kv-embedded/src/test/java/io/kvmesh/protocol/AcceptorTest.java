@@ -120,22 +120,63 @@ class AcceptorTest {
     void aCopyBelowAnOpenPromiseIsBlockedThenStalledAndAtLastAdmitted() {
         prepare(KEY, 21);
 
-        assertThat(acceptor.admitCopy(KEY, version(22), 0)).isEqualTo(Acceptor.Copy.ADMITTED);
-        assertThat(acceptor.admitCopy(KEY, version(20), 0)).isEqualTo(Acceptor.Copy.BLOCKED);
-        assertThat(acceptor.admitCopy(KEY, version(20), 0)).isEqualTo(Acceptor.Copy.STALLED);
-        assertThat(acceptor.admitCopy(KEY, version(20), KeyRecords.RETAINED_NANOS + 1))
+        assertThat(acceptor.admitCopy(KEY, version(22), Version.NONE, Acceptor.CONFIRMED, 0))
+                .isEqualTo(Acceptor.Copy.ADMITTED);
+        assertThat(acceptor.admitCopy(KEY, version(20), Version.NONE, Acceptor.CONFIRMED, 0))
+                .isEqualTo(Acceptor.Copy.BLOCKED);
+        assertThat(acceptor.admitCopy(KEY, version(20), Version.NONE, Acceptor.CONFIRMED, 0))
+                .isEqualTo(Acceptor.Copy.STALLED);
+        assertThat(acceptor.admitCopy(
+                        KEY, version(20), Version.NONE, Acceptor.CONFIRMED, KeyRecords.RETAINED_NANOS + 1))
                 .isEqualTo(Acceptor.Copy.ADMITTED);
         assertThat(acceptor.floorMicros(0)).isEqualTo(21);
     }
 
     @Test
+    void anUnconfirmedCopyBelowTheFloorIsWithheldUnlessItIsNotNewerThanTheCell() {
+        acceptor.raiseFloor(21);
+
+        assertThat(copy(20, Version.NONE, Version.NONE)).isEqualTo(Acceptor.Copy.WITHHELD);
+        assertThat(copy(20, version(20), Version.NONE)).isEqualTo(Acceptor.Copy.ADMITTED);
+        assertThat(copy(22, Version.NONE, Version.NONE)).isEqualTo(Acceptor.Copy.ADMITTED);
+        assertThat(copy(20, Version.NONE, Acceptor.CONFIRMED)).isEqualTo(Acceptor.Copy.ADMITTED);
+    }
+
+    @Test
+    void aPromiseThatHasLapsedStillWithholdsAnUnconfirmedCopy() {
+        prepare(KEY, 21);
+
+        assertThat(acceptor.admitCopy(KEY, version(20), Version.NONE, Version.NONE, KeyRecords.RETAINED_NANOS + 1))
+                .isEqualTo(Acceptor.Copy.WITHHELD);
+    }
+
+    @Test
+    void aPermitPassesPromisesAndFloorsUpToItsBallot() {
+        acceptor.raiseFloor(21);
+        prepare(KEY, 23);
+        assertThat(copy(20, Version.NONE, version(23))).isEqualTo(Acceptor.Copy.ADMITTED);
+
+        prepare(KEY, 25);
+        assertThat(copy(20, Version.NONE, version(23))).isEqualTo(Acceptor.Copy.WITHHELD);
+        acceptor.evict(KEY);
+        assertThat(copy(20, Version.NONE, version(23))).isEqualTo(Acceptor.Copy.WITHHELD);
+    }
+
+    private Acceptor.Copy copy(long micros, Version stored, Version permit) {
+        return acceptor.admitCopy(KEY, version(micros), stored, permit, 0);
+    }
+
+    @Test
     void aCopyAsksForARepairOnceSoThatThePromiseCanLapse() {
         prepare(KEY, 21);
-        acceptor.admitCopy(KEY, version(20), 0);
-        assertThat(acceptor.admitCopy(KEY, version(20), 0)).isEqualTo(Acceptor.Copy.STALLED);
+        acceptor.admitCopy(KEY, version(20), Version.NONE, Acceptor.CONFIRMED, 0);
+        assertThat(acceptor.admitCopy(KEY, version(20), Version.NONE, Acceptor.CONFIRMED, 0))
+                .isEqualTo(Acceptor.Copy.STALLED);
 
-        assertThat(acceptor.admitCopy(KEY, version(20), 0)).isEqualTo(Acceptor.Copy.BLOCKED);
-        assertThat(acceptor.admitCopy(KEY, version(20), 0)).isEqualTo(Acceptor.Copy.BLOCKED);
+        assertThat(acceptor.admitCopy(KEY, version(20), Version.NONE, Acceptor.CONFIRMED, 0))
+                .isEqualTo(Acceptor.Copy.BLOCKED);
+        assertThat(acceptor.admitCopy(KEY, version(20), Version.NONE, Acceptor.CONFIRMED, 0))
+                .isEqualTo(Acceptor.Copy.BLOCKED);
     }
 
     @Test

@@ -102,7 +102,8 @@ class BootstrapTest {
                 usual.clock(),
                 usual.scheduler(),
                 usual.jobs(),
-                usual.settler());
+                usual.settler(),
+                usual.permits());
         return new Bootstrap(seams, 1 << 20, action -> {}, change -> {});
     }
 }

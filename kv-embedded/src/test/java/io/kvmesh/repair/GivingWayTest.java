@@ -48,7 +48,8 @@ class GivingWayTest {
                             usual.clock(),
                             usual.scheduler(),
                             new Jobs(usual.scheduler(), usual.clock(), pauses),
-                            usual.settler())
+                            usual.settler(),
+                            usual.permits())
                     .pay(1 << 20);
 
             assertThat(TimeUnit.NANOSECONDS.toMillis(pausedNanos.get())).isEqualTo(millis);

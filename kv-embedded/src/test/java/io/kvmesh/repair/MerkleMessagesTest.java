@@ -31,6 +31,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
@@ -78,6 +79,11 @@ class MerkleMessagesTest {
         messages.put(
                 "maps-reply",
                 reply(reply -> MerkleMessages.putMaps(reply, List.of(MapDescriptor.of("places", "long.1", "kryo.1")))));
+        List<KeyedCell> unconfirmed = List.of(new KeyedCell(SECOND, Cell.tombstone(VERSION)));
+        messages.put(
+                "push-unconfirmed",
+                MerkleMessages.pushUnconfirmed(MAP, unconfirmed, Map.of(SECOND, new Version(0x3133, new NodeId(9)))));
+        messages.put("withheld", reply(reply -> MerkleMessages.putWithheld(reply, unconfirmed, Set.of(SECOND))));
         return messages;
     }
 
@@ -153,7 +159,7 @@ class MerkleMessagesTest {
 
     @Test
     void unreasonableMessagesAreRefused() {
-        assertRefused(() -> MerkleMessages.readKind(hex("0e")), "unknown kind 14");
+        assertRefused(() -> MerkleMessages.readKind(hex("0f")), "unknown kind 15");
         assertRefused(() -> readRefusal(hex("02")), "status UNKNOWN_MAP of a comparison");
         assertRefused(() -> MerkleMessages.readLevels(hex("05")), "5 levels is over the limit of 4");
         assertRefused(() -> MerkleMessages.readNodes(hex("0000"), 1), "the children of 0 nodes");

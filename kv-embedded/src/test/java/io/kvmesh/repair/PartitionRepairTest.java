@@ -61,6 +61,42 @@ class PartitionRepairTest {
     }
 
     @Test
+    void withoutAPermitOnlyACellOfAMajorityPassesAFloorAndTheRepairDoesNotCount() throws IOException {
+        try (RepairMesh mesh = mesh()) {
+            long unrepaired = mark(mesh.member(0));
+            mesh.member(0).write(PARIS, RepairMesh.cell("v", 10));
+            mesh.member(0).write(ROME, RepairMesh.cell("v", 10));
+            mesh.member(2).write(ROME, RepairMesh.cell("v", 10));
+            mesh.member(1).seams.replica().forgetUntil(100);
+
+            for (int i = 0; i < 2; i++) {
+                mesh.member(2).down = i == 0;
+                assertThat(mesh.repair(mesh.member(i), PARTITION).complete()).isFalse();
+                assertThat(mesh.member(1).read(PARIS)).isNull();
+            }
+
+            assertThat(mesh.member(1).read(ROME)).isEqualTo(RepairMesh.cell("v", 10));
+            assertThat(mark(mesh.member(0))).isEqualTo(unrepaired);
+        }
+    }
+
+    @Test
+    void aHandoffWithoutAPermitDoesNotLoseTheLastCopy() throws IOException {
+        try (RepairMesh mesh = mesh()) {
+            mesh.member(3).write(PARIS, RepairMesh.cell("v", 10));
+            for (int i = 0; i < 3; i++) {
+                mesh.member(i).seams.replica().forgetUntil(100);
+            }
+
+            assertThat(mesh.handOver(mesh.member(3), PARTITION).failure()).isNull();
+
+            for (int i = 0; i < 3; i++) {
+                assertThat(mesh.member(i).read(PARIS)).isEqualTo(RepairMesh.cell("v", 10));
+            }
+        }
+    }
+
+    @Test
     void twoValuesOfOneVersionBecomeTheOneThatWins() throws IOException {
         try (RepairMesh mesh = mesh()) {
             mesh.member(0).write(PARIS, RepairMesh.cell("b", 10));

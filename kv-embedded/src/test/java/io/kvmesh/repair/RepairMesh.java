@@ -201,7 +201,8 @@ final class RepairMesh implements AutoCloseable {
                     scheduler,
                     new Jobs(scheduler, clock, blocking),
                     // These members have no coordinator.
-                    (map, key, cell, listener) -> listener.accept(false));
+                    (map, key, cell, listener) -> listener.accept(false),
+                    (map, key, cell, listener) -> listener.accept(null));
         }
 
         NodeId id() {

@@ -38,6 +38,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
@@ -163,7 +164,7 @@ class ReplicaTest {
     }
 
     private void copy(List<Mutation> cells) {
-        replica.copyAll(cells, stalled::add, IGNORED);
+        replica.copyAll(cells, Map.of(), stalled::add, IGNORED);
     }
 
     private static Mutation clearing(Version until) {

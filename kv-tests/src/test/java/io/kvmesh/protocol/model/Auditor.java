@@ -24,9 +24,9 @@ final class Auditor {
         promised = ballot;
     }
 
-    /** @param chosen whether the cell may pass promises */
-    void onStored(Version version, boolean chosen) {
-        check(chosen || !promised.isNewerThan(version), "I1: a cell below a promise");
+    /** @param permit up to which ballot the cell may pass promises */
+    void onStored(Version version, Version permit) {
+        check(!promised.isNewerThan(Version.max(version, permit)), "I1: a cell below a promise");
         everStored.add(version);
         proposed = version.isPlain() ? proposed : Version.max(proposed, version);
     }

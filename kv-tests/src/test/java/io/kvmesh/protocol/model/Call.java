@@ -17,7 +17,7 @@ final class Call {
         APPEND_IF_EVEN,
         /** A conditional call that changes nothing. */
         PEEK,
-        /** A Paxos repair, which is no part of the history. */
+        /** A Paxos repair, or at ALL the request for a permit. It is no part of the history. */
         REPAIR,
         /** A read that the {@link Observer} adds. */
         POSSIBLE_GET

@@ -7,6 +7,7 @@ import static io.kvmesh.protocol.model.Call.Kind.SET;
 import static io.kvmesh.protocol.model.Call.Kind.SWAP;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.kvmesh.model.Version;
 import io.kvmesh.protocol.Acceptor;
 import io.kvmesh.protocol.Reply;
 import org.junit.jupiter.api.Test;
@@ -24,12 +25,36 @@ class RareInterleavingsTest {
         story.deliver('E', "AB");
         story.replica('B').evict();
 
-        assertThat(story.replica('B').copy(story.cellOf('C'), false)).isEqualTo(Acceptor.Copy.STALLED);
+        assertThat(story.replica('B').copy(story.cellOf('C'), Version.NONE)).isEqualTo(Acceptor.Copy.WITHHELD);
 
         story.deliver('D', "B");
         story.finish(second, "AC");
         story.finish(first, "ABC");
         story.check();
+    }
+
+    /** B and C have rejected the set for good. Its coordinator then hears only of A and C, which got no copy. */
+    @Test
+    void aSetThatAPermitMadeVisibleIsNotRepeated() {
+        story.member('E').setClock(200);
+        story.call('E', PEEK, "BC");
+        story.pauseMillis(400);
+        Call set = story.begin('D', SET, "ABC");
+        story.deliver('D', "ABC");
+        story.pauseMillis(0);
+
+        Call permit = story.member('E').call(Call.Kind.REPAIR, Level.ALL);
+        permit.offered = story.cellOf('A');
+        story.finish(permit, "ABC");
+        assertThat(story.replica('B').copy(story.cellOf('A'), permit.version)).isEqualTo(Acceptor.Copy.ADMITTED);
+        story.call('E', GET, "AB");
+        story.member('E').setClock(1_000);
+        story.call('E', SET, "ABC");
+        story.passMillis(400);
+        story.finish(set, "AC");
+
+        story.check();
+        assertThat(set.outcome).isEqualTo(Call.Outcome.UNKNOWN);
     }
 
     /** The source accepted the proposal without a prepare, so no bound on its disk covers the table that it lost. */
@@ -232,7 +257,7 @@ class RareInterleavingsTest {
 
         story.stream('A', 'D');
 
-        assertThat(story.replica('D').copy(story.cellOf('D'), false)).isEqualTo(Acceptor.Copy.STALLED);
+        assertThat(story.replica('D').isBelowFloor(story.cellOf('D'))).isTrue();
     }
 
     /** D has sent its set for the second time. A will accept it, B has a newer cell, and C has a higher promise. */

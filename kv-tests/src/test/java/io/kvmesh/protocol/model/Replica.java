@@ -73,7 +73,7 @@ final class Replica {
     Reply.Voted accept(Request.Accept accept) {
         Reply.Voted voted = acceptor.accept(KEY, accept, Version.of(cell), nowNanos());
         if (voted.vote() == Reply.Vote.ACCEPTED || voted.vote() == Reply.Vote.SUPERSEDED) {
-            store(accept.cell(), accept.kind() == Request.Kind.CHOSEN);
+            store(accept.cell(), accept.kind() == Request.Kind.CHOSEN ? Acceptor.CONFIRMED : Version.NONE);
         }
         auditor.onVote(accept, voted.vote());
         return voted;
@@ -84,30 +84,25 @@ final class Replica {
         member.trace(() -> "gets a hint, " + Text.of(hint) + ": " + Text.of(voted));
     }
 
-    /** @param confirmed whether a majority has had the cell, or it comes from the replica that this one replaces */
-    Acceptor.Copy copy(Cell copy, boolean confirmed) {
-        Acceptor.Copy verdict = admit(copy.version(), confirmed);
+    /** @param permit see {@link Acceptor#admitCopy} */
+    Acceptor.Copy copy(Cell copy, Version permit) {
+        Acceptor.Copy verdict = acceptor.admitCopy(KEY, copy.version(), Version.of(cell), permit, nowNanos());
         if (verdict == Acceptor.Copy.ADMITTED) {
-            store(copy, confirmed);
+            store(copy, permit);
             acceptor.copied(KEY, copy.version());
         }
         member.trace(() -> "gets a copy of " + Text.of(copy) + ": " + Text.words(verdict));
         return verdict;
     }
 
-    private Acceptor.Copy admit(Version version, boolean confirmed) {
-        if (Version.of(cell).isNewerThan(version)
-                || (confirmed && Version.of(cell).equals(version))) {
-            return Acceptor.Copy.ADMITTED;
-        }
-        Acceptor.Copy verdict = acceptor.admitCopy(KEY, version, nowNanos());
-        // Stricter than the library's repair, which lets such a copy pass: see "Limits" in docs/protocol.md.
-        return !confirmed && acceptor.isBelowFloor(KEY, version) ? Acceptor.Copy.STALLED : verdict;
+    /** Whether the floor would keep an unconfirmed copy from this replica, if it had no cell. */
+    boolean isBelowFloor(Cell copy) {
+        return acceptor.withholds(KEY, copy.version(), Version.NONE, Version.NONE);
     }
 
-    private void store(Cell written, boolean chosen) {
+    private void store(Cell written, Version permit) {
         if (written.version().isNewerThan(Version.of(cell))) {
-            auditor.onStored(written.version(), chosen);
+            auditor.onStored(written.version(), permit);
             cell = written;
             member.cluster.observer.onChange(member);
         }

@@ -160,7 +160,7 @@ final class Story implements Scheduler {
         replica(joining).inherit(replica(source).highestPromiseMicros());
         Cell cell = replica(source).cell();
         if (cell != null) {
-            assertThat(replica(joining).copy(cell, true)).isEqualTo(Acceptor.Copy.ADMITTED);
+            assertThat(replica(joining).copy(cell, Acceptor.CONFIRMED)).isEqualTo(Acceptor.Copy.ADMITTED);
         }
     }
 

@@ -54,11 +54,36 @@ final class Transfers {
             return;
         }
         Runnable again = () -> copy(target, cell, confirmed, attempts - 1, then);
-        switch (target.isUp() ? target.replica.copy(cell, confirmed) : Acceptor.Copy.BLOCKED) {
+        Version permit = confirmed ? Acceptor.CONFIRMED : Version.NONE;
+        switch (target.isUp() ? target.replica.copy(cell, permit) : Acceptor.Copy.BLOCKED) {
             case ADMITTED -> then.run();
             case BLOCKED -> soon(again);
             case STALLED -> repairByPaxos(target, cell, then, again);
+            case WITHHELD -> {
+                if (ringChanges) {
+                    repairByPaxos(target, cell, then, again);
+                } else {
+                    spreadWithPermit(target, cell, then);
+                }
+            }
         }
+    }
+
+    private void spreadWithPermit(Member asking, Cell offered, Runnable then) {
+        Call request = asking.call(Call.Kind.REPAIR, Level.ALL);
+        request.offered = offered;
+        request.whenEnded = () -> {
+            Cell newest = request.chosen;
+            for (NodeId id : cluster.ring.all()) {
+                Member target = cluster.member(id);
+                soon(() -> {
+                    if (newest != null && target.isUp()) {
+                        target.replica.copy(newest, request.version);
+                    }
+                });
+            }
+            then.run();
+        };
     }
 
     private void repairByPaxos(Member target, Cell offered, Runnable then, Runnable again) {
@@ -71,7 +96,7 @@ final class Transfers {
             } else if (repair.chosen != null) {
                 target.replica.takeHint(new Request.Accept(Request.Kind.CHOSEN, repair.chosen, null));
             }
-            target.replica.copy(offered, true);
+            target.replica.copy(offered, Acceptor.CONFIRMED);
             then.run();
         };
     }
@@ -131,7 +156,16 @@ final class Transfers {
         if (newest == null) {
             finish.run();
         } else {
-            copy(joining, newest, cells.stream().allMatch(newest::equals), ATTEMPTS_MAX, finish);
+            storeStreamed(joining, newest, cells.stream().allMatch(newest::equals), ATTEMPTS_MAX, finish);
+        }
+    }
+
+    /** The library runs this repair only for proposals: see "Limits" in docs/protocol.md. */
+    private void storeStreamed(Member joining, Cell cell, boolean confirmed, int attempts, Runnable then) {
+        if (confirmed || !joining.isUp() || !joining.replica.isBelowFloor(cell)) {
+            copy(joining, cell, confirmed, attempts, then);
+        } else if (attempts > 0) {
+            repairByPaxos(joining, cell, then, () -> storeStreamed(joining, cell, false, attempts - 1, then));
         }
     }
 

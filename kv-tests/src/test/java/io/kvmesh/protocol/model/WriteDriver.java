@@ -40,6 +40,8 @@ final class WriteDriver extends Driver implements WriteEffects {
         Call first = calls.get(0);
         if (calls.stream().allMatch(call -> call.kind == Call.Kind.SET)) {
             machine = new WriteMachine(this::blindCell, member.replicasSync, this);
+        } else if (first.kind == Call.Kind.REPAIR && first.level == Level.ALL) {
+            machine = new CasMachine(CasMachine.Mode.PERMIT, this);
         } else {
             machine = new CasMachine(isRepair(first) ? CasMachine.Mode.REPAIR : CasMachine.Mode.CONDITIONAL, this);
         }

@@ -1,0 +1,26 @@
+package io.kvmesh.replica;
+
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.Version;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/** Gets the permit with which a cell that no majority has may be copied past a floor: step 3 of docs/protocol.md. */
+@FunctionalInterface
+public interface CopyPermits {
+    /**
+     * Prepares a ballot at all replicas of a key.
+     *
+     * @param listener called once, on any thread; with null if not all replicas have promised
+     */
+    void request(MapDescriptor map, Key key, Cell candidate, Consumer<@Nullable Permit> listener);
+
+    /**
+     * Lets one cell pass promises and floors up to a ballot.
+     *
+     * @param cell the newest of the candidate and the cells of all replicas
+     */
+    record Permit(Cell cell, Version ballot) {}
+}
