@@ -325,13 +325,22 @@ final class KeyQueue extends EventLock {
         if (!ahead.isAtLeast(Claim.SLOW)) {
             return;
         }
-        for (Iterator<QueuedCall<?>> all = waiting.iterator(); all.hasNext(); ) {
-            QueuedCall<?> call = all.next();
+        boolean isExclusive = ahead == Claim.EXCLUSIVE;
+        QueuedCall<?> lastDue = null;
+        for (QueuedCall<?> call : waiting) {
             if (call.bypassNanos == 0) {
                 call.bypassNanos = (nowNanos + call.bypassDelayNanos()) | 1;
             }
-            boolean isDue = nowNanos - call.bypassNanos >= 0 && call.mayBypass(ahead == Claim.EXCLUSIVE);
-            if (isDue || call.mode == CasMachine.Mode.REPAIR) {
+            if (nowNanos - call.bypassNanos >= 0 && !call.hasFunction() && call.mayBypass(isExclusive)) {
+                lastDue = call;
+            }
+        }
+        for (Iterator<QueuedCall<?>> all = waiting.iterator(); all.hasNext(); ) {
+            QueuedCall<?> call = all.next();
+            // A call without a function takes the like calls before it along, so that writes keep their order.
+            boolean isDue = call.hasFunction() ? nowNanos - call.bypassNanos >= 0 : lastDue != null;
+            lastDue = call.equals(lastDue) ? null : lastDue;
+            if ((isDue && call.mayBypass(isExclusive)) || call.mode == CasMachine.Mode.REPAIR) {
                 all.remove();
                 bypassing.add(call);
             }

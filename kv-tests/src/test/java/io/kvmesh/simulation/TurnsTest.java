@@ -137,6 +137,12 @@ class TurnsTest {
         assertThat(map(cluster, 1).merge("k", 1L, Long::sum)).isEqualTo(1);
     }
 
+    @KvSim(members = 3, seeds = 1)
+    void writesThatGoAheadOfASlowFunctionKeepTheirOrder(SimCluster cluster) {
+        writeInOrderBehindASlowFunction(cluster, map(cluster, 0));
+        cluster.member(0).kill();
+    }
+
     @Test
     void writesThatGoAheadOfASlowFunctionKeepTheirOrderInAStandaloneStore() {
         inStandaloneStore(this::writeInOrderBehindASlowFunction);
