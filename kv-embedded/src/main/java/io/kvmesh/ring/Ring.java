@@ -5,6 +5,7 @@ import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.Comparator;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -28,6 +29,10 @@ public final class Ring {
     private final Replication replication;
     private final SortedMap<NodeId, RingMember> members;
     private final List<List<NodeId>> replicasByPartition;
+
+    /** For each member, how many partitions have it as their first replica. */
+    private final Map<NodeId, Integer> ownedPartitions;
+
     private final boolean inOneDataCenter;
     private final boolean narrowed;
 
@@ -38,6 +43,7 @@ public final class Ring {
         this.inOneDataCenter =
                 members.values().stream().map(RingMember::dataCenter).distinct().count() <= 1;
         this.replicasByPartition = place(partitioner, replication, List.copyOf(members.values()));
+        this.ownedPartitions = countFirst(replicasByPartition);
         this.narrowed = false;
     }
 
@@ -48,6 +54,7 @@ public final class Ring {
         this.inOneDataCenter = whole.inOneDataCenter;
         this.replicasByPartition =
                 IntStream.range(0, whole.partitions()).mapToObj(replicas).toList();
+        this.ownedPartitions = countFirst(replicasByPartition);
         this.narrowed = true;
     }
 
@@ -204,13 +211,17 @@ public final class Ring {
 
     /** The share of all partitions (0 to 1) whose first replica is this member. */
     public double ownership(NodeId node) {
-        int first = 0;
+        return (double) ownedPartitions.getOrDefault(node, 0) / partitioner.partitions();
+    }
+
+    private static Map<NodeId, Integer> countFirst(List<List<NodeId>> replicasByPartition) {
+        Map<NodeId, Integer> counts = new HashMap<>();
         for (List<NodeId> replicas : replicasByPartition) {
-            if (!replicas.isEmpty() && replicas.get(0).equals(node)) {
-                first++;
+            if (!replicas.isEmpty()) {
+                counts.merge(replicas.get(0), 1, Integer::sum);
             }
         }
-        return (double) first / partitioner.partitions();
+        return counts;
     }
 
     /** How many partitions a member holds. */
