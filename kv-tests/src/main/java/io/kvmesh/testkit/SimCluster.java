@@ -289,14 +289,15 @@ public final class SimCluster implements AutoCloseable {
 
     private boolean allSeeAllAlive() {
         List<SimMember> running = running();
+        List<String> ids =
+                running.stream().map(member -> member.store().admin().nodeId()).toList();
         return running.stream().allMatch(member -> {
             List<String> alive = member.store().admin().members().stream()
                     .filter(seen -> seen.state() == MemberState.ALIVE && seen.standing() == MemberStanding.MEMBER)
                     .map(MemberInfo::id)
                     .toList();
             // Not by address: who was there before may seem to be alive for a while.
-            return running.stream()
-                    .allMatch(other -> alive.contains(other.store().admin().nodeId()));
+            return alive.containsAll(ids);
         });
     }
 }

@@ -94,8 +94,9 @@ public final class DiskLosses {
 
     /** Whether a call may have asked only one side of a split. */
     boolean isInSplit(Operation call) {
-        return splits.headMap(call.returnNanos(), true).values().stream()
-                .anyMatch(untilNanos -> untilNanos >= call.callNanos());
+        return wasSplit()
+                && splits.headMap(call.returnNanos(), true).values().stream()
+                        .anyMatch(untilNanos -> untilNanos >= call.callNanos());
     }
 
     public void damaged(int member, long atNanos) {

@@ -123,10 +123,11 @@ final class StaleReads {
 
     private Optional<StaleRead> judge(
             Operation read, List<Operation> operations, List<Holding> holdings, Collection<Integer> replicas) {
+        List<Operation> deletes = read.value() == null ? deletesBefore(read, operations) : List.of();
         for (Holding holding : holdings) {
             if (holding.knownBy().returnNanos() < read.callNanos()
+                    && !sawAtLeast(holding, read, deletes, replicas)
                     && !isExcused(holding, read, operations)
-                    && !sawAtLeast(holding, read, operations, replicas)
                     && meet(holding, read, replicas, read.returnNanos())) {
                 Operation missed = holding.write() == null ? holding.knownBy() : holding.write();
                 return Optional.of(new StaleRead(read, missed, holding.knownBy(), sources.get(read)));
@@ -195,20 +196,29 @@ final class StaleReads {
         return operation.level().required(all) < ConsistencyLevel.QUORUM.required(all);
     }
 
+    /** The deletes that a read may have seen. The latest comes first, since it usually explains the read. */
+    private static List<Operation> deletesBefore(Operation read, List<Operation> operations) {
+        List<Operation> deletes = new ArrayList<>();
+        for (int i = operations.size() - 1; i >= 0; i--) {
+            Operation operation = operations.get(i);
+            if (operation.kind() == OperationKind.DELETE
+                    && operation.result() != OperationResult.NOTHING_DONE
+                    && operation.callNanos() < read.returnNanos()) {
+                deletes.add(operation);
+            }
+        }
+        return deletes;
+    }
+
     /** Whether what the read saw may be the held version or something that is not older. */
     private boolean sawAtLeast(
-            Holding holding, Operation read, List<Operation> operations, Collection<Integer> replicas) {
+            Holding holding, Operation read, List<Operation> deletes, Collection<Integer> replicas) {
         if (read.value() != null) {
             Operation source = sources.get(read);
             // A value that nobody wrote is the business of another checker.
             return source == null || !isOlder(source, holding, replicas);
         }
-        return holding.write() == null
-                || operations.stream()
-                        .anyMatch(delete -> delete.kind() == OperationKind.DELETE
-                                && delete.result() != OperationResult.NOTHING_DONE
-                                && delete.callNanos() < read.returnNanos()
-                                && !isOlder(delete, holding, replicas));
+        return holding.write() == null || deletes.stream().anyMatch(delete -> !isOlder(delete, holding, replicas));
     }
 
     /** Whether all stamps of a write must be below the version that is held. */
