@@ -6,13 +6,18 @@ import io.kvmesh.KvStore;
 import io.kvmesh.api.KvException;
 import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.MalformedBytesException;
+import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.KeySpan;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.Version;
 import io.kvmesh.replica.KeyMessagesInput;
+import io.kvmesh.replica.PageMessages.KeyedCell;
 import java.io.File;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
+import java.lang.reflect.Parameter;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -115,6 +120,12 @@ final class MessagesTarget implements FuzzTarget {
         return samples;
     }
 
+    private static List<Object> listFor(Parameter parameter) {
+        boolean hasCells = parameter.getParameterizedType().getTypeName().contains("KeyedCell");
+        Object element = hasCells ? new KeyedCell(KEY, Cell.tombstone(new Version(2, new NodeId(1)))) : KEY;
+        return new ArrayList<>(List.of(element, element));
+    }
+
     private static byte[] sampleFor(int decoder, byte[] payload) {
         return ByteBuffer.allocate(2 + payload.length)
                 .put((byte) decoder)
@@ -136,10 +147,10 @@ final class MessagesTarget implements FuzzTarget {
         try {
             decoder.invoke(
                     null,
-                    Stream.of(decoder.getParameterTypes())
-                            .map(type -> type == List.class
-                                    ? new ArrayList<>(List.of(KEY, KEY))
-                                    : ARGUMENTS.getOrDefault(type, new ByteReader(payload)))
+                    Stream.of(decoder.getParameters())
+                            .map(parameter -> parameter.getType() == List.class
+                                    ? listFor(parameter)
+                                    : ARGUMENTS.getOrDefault(parameter.getType(), new ByteReader(payload)))
                             .toArray());
         } catch (InvocationTargetException e) {
             if (!(e.getCause() instanceof MalformedBytesException || e.getCause() instanceof KvException)) {
