@@ -30,7 +30,8 @@ import org.jspecify.annotations.Nullable;
  * operation timeout. So while nothing fails, the function of {@code computeIfAbsent} runs once for all of them.
  *
  * <p>A function can still run again: when a member fails, or when a write without a function has waited for half of
- * the operation timeout and goes ahead. The method returns what took effect, which need not be what the function
+ * the operation timeout and goes ahead. That of {@code merge} may also run first on this member's own copy, and again
+ * if that copy was stale. The method returns what took effect, which need not be what the function
  * returned last. A function may read and write other keys. One that writes its own key gets an
  * {@link IllegalStateException}, and one that waits for a function of its key in another thread waits for ever. What
  * it throws is thrown to the caller, and nothing is written.

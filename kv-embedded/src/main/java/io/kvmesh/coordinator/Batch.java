@@ -188,6 +188,15 @@ final class Batch implements WriteDriver.Client {
     }
 
     @Override
+    public boolean isOptimistic() {
+        boolean isOptimistic = turn == null && !bypasses;
+        for (int i = 0; isOptimistic && i < calls.size(); i++) {
+            isOptimistic = calls.get(i).isOptimistic() || calls.get(i).isBlind();
+        }
+        return isOptimistic;
+    }
+
+    @Override
     public @Nullable NodeId arbiter(ReplicaPlan plan) {
         needsEveryReplica = !plan.hasMoreThanRequired();
         if (turn == null && !bypasses) {

@@ -126,7 +126,8 @@ final class ReplicaClient implements FailureLog.Asker, Responder, MissedWrite.Wr
         }
         // Replicas judge a timestamp by their clocks when they first meet it, and not in its later accepts.
         boolean isFirstUse = request instanceof Request.Prepare
-                || (request instanceof Request.Accept accept && accept.kind() == Request.Kind.BLIND);
+                || (request instanceof Request.Accept accept
+                        && (accept.kind() == Request.Kind.BLIND || accept.base() != null));
         boolean byClock = isFirstUse && ballot.isByClock();
         KeyRequest full = new KeyRequest(
                 context.self(), plan.epoch(), key, sent, byClock, listener.wantsLease(), listener.turnFor(request));
@@ -174,6 +175,12 @@ final class ReplicaClient implements FailureLog.Asker, Responder, MissedWrite.Wr
                 continue;
             }
             KeyMessages.Form form = context.formFor(replica);
+            if (form == KeyMessages.Form.VERSION_5
+                    && request.request() instanceof Request.Accept accept
+                    && accept.base() != null) {
+                onNone(replica, null, "it has no session of protocol version 6 any more");
+                continue;
+            }
             if (bytes == null || form != encoded) {
                 encoded = form;
                 bytes = peers.newRequest(KeyMessages.verbOf(request.request()), KeyMessages.requestBytes(request));

@@ -18,6 +18,27 @@ public interface Update<R> {
     Step<R> apply(@Nullable Cell cell);
 
     /**
+     * Whether the update is expected to write, and may be tried on a cell that turns out to be stale. It then takes one
+     * round trip unless others write the key: step 20 of the protocol.
+     */
+    default boolean isOptimistic() {
+        return false;
+    }
+
+    /** An update that is {@linkplain #isOptimistic optimistic}. */
+    @FunctionalInterface
+    interface Optimistic<R> extends Update<R> {
+        @Override
+        default boolean isOptimistic() {
+            return true;
+        }
+    }
+
+    /** An optimistic update that runs a function of the application. */
+    @FunctionalInterface
+    interface OptimisticFunction<R> extends Optimistic<R>, OfApplication<R> {}
+
+    /**
      * An update that runs a function of the application. It may take any time, and its result depends only on the
      * living value of the cell, so it is not applied again while that value is unchanged.
      */

@@ -60,6 +60,11 @@ abstract class UpdateOperation<R> extends KeyOperation<R> {
         return update instanceof Update.OfApplication;
     }
 
+    /** See {@link Update#isOptimistic}. */
+    final boolean isOptimistic() {
+        return update.isOptimistic();
+    }
+
     /**
      * Whether the call goes ahead of a slow function once it has waited for {@link #bypassDelayNanos}. A call that a
      * function makes always does, or two functions that write each other's keys would wait for ever.

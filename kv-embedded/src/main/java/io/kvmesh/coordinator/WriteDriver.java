@@ -44,6 +44,11 @@ final class WriteDriver extends Driver implements WriteEffects {
          */
         void evaluate(@Nullable Cell base, Version ballot, boolean inDoubt);
 
+        /** Whether the calls may run without the turn, on the cell of this member's replica. */
+        default boolean isOptimistic() {
+            return false;
+        }
+
         /** The replica that is to be among the first to get a prepare; null if there is none. */
         default @Nullable NodeId arbiter(ReplicaPlan plan) {
             return null;
@@ -68,6 +73,8 @@ final class WriteDriver extends Driver implements WriteEffects {
 
     /** Written under the lock. */
     private volatile Machine machine;
+
+    private volatile boolean hasBegun;
 
     private WriteDriver(
             CoordinatorContext context,
@@ -141,18 +148,34 @@ final class WriteDriver extends Driver implements WriteEffects {
     @Override
     Round newRound(ReplicaPlan plan, Ballot ballot) {
         boolean isTrusted = ballot.isTrusted(context.stamps());
+        boolean isFirst = !hasBegun;
+        hasBegun = true;
         if (machine instanceof WriteMachine) {
             long hurryNanos = deadlineNanos - context.operationTimeoutNanos() / 2;
             return new Round(context.self(), plan.quorum(), plan.targets(), ballot.version(), isTrusted, hurryNanos);
+        }
+        long hurryNanos = context.clock().monotonicNanos()
+                + Math.max(HURRY_NANOS_MIN, context.speculativeDelay().nanos());
+        if (isFirst && isTrusted && ballot.isByClock() && client.isOptimistic() && allowsOptimism(plan)) {
+            return new Round(context.self(), plan.quorum(), plan.targets(), ballot.version(), true, hurryNanos, true);
         }
         List<NodeId> order = context.nearFirst(plan);
         NodeId arbiter = client.arbiter(plan);
         if (arbiter != null && !arbiter.equals(context.self()) && order.remove(arbiter)) {
             order.add(plan.targets().contains(context.self()) ? 1 : 0, arbiter);
         }
-        long hurryNanos = context.clock().monotonicNanos()
-                + Math.max(HURRY_NANOS_MIN, context.speculativeDelay().nanos());
         return new Round(context.self(), plan.quorum(), order, ballot.version(), isTrusted, hurryNanos);
+    }
+
+    /** With synced writes, storing the own copy after another one would cost more than a prepare. */
+    private boolean allowsOptimism(ReplicaPlan plan) {
+        boolean allows = !context.syncsWrites()
+                && plan.farTargets().isEmpty()
+                && plan.quorum().isReachedWithAnyOther(context.self());
+        for (int i = 0; allows && i < plan.targets().size(); i++) {
+            allows = context.knowsTables(plan.targets().get(i));
+        }
+        return allows;
     }
 
     @Override

@@ -21,7 +21,7 @@ final class MapSteps<K, V> {
         this.levels = levels;
     }
 
-    Update<V> put(byte[] encoded) {
+    Update.Optimistic<V> put(byte[] encoded) {
         return cell -> write(encoded, state.decodeIfPossible(cell));
     }
 
@@ -86,10 +86,14 @@ final class MapSteps<K, V> {
         return ofApplication(old -> old == null ? Step.keep(null) : become(old, function.apply(key, old)));
     }
 
-    Update<V> merge(V value, BiFunction<? super V, ? super V, ? extends @Nullable V> function) {
+    /** Only here may the function of the application see a stale value: those of other methods are often loaders. */
+    Update.OptimisticFunction<V> merge(V value, BiFunction<? super V, ? super V, ? extends @Nullable V> function) {
         Objects.requireNonNull(value, "value");
         Objects.requireNonNull(function, "function");
-        return ofApplication(old -> become(old, old == null ? value : function.apply(old, value)));
+        return cell -> {
+            V old = state.decode(cell);
+            return become(old, old == null ? value : function.apply(old, value));
+        };
     }
 
     /** A function of the user has said what comes after the old value: nothing, if it returned null. */

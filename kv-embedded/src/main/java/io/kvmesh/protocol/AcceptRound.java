@@ -83,7 +83,7 @@ final class AcceptRound {
         long remote = pending & ~round.local();
         deferred = deferLocal && (remote != 0 || needsFallbacks()) ? round.local() : 0;
         send(remote, request);
-        send(round.local() & ~deferred, request);
+        send(round.local() & ~deferred, request.withoutBase());
         if (needsFallbacks()) {
             askFallbacks(0);
         }
@@ -193,7 +193,7 @@ final class AcceptRound {
     void sendDeferred() {
         long local = deferred;
         deferred = 0;
-        send(local, request);
+        send(local, request.withoutBase());
     }
 
     /** The coordinator's own replica will not get the cell, if that is still deferred. */

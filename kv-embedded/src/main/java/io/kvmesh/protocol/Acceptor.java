@@ -75,7 +75,9 @@ public final class Acceptor {
      * @param isFarAhead whether the ballot lies far ahead of this member's clock
      * @return a {@link Reply.Promise} or a {@link Reply.Rejected}
      */
-    public Reply prepare(KeyOfMap key, Version ballot, boolean isFarAhead, @Nullable Cell cell, long nowNanos) {
+    public Reply prepare(
+            KeyOfMap key, Request.Prepare request, boolean isFarAhead, @Nullable Cell cell, long nowNanos) {
+        Version ballot = request.ballot();
         KeyRecord record = records.find(key);
         Version stored = Version.of(cell);
         Version greatest = Version.max(stored, promiseOf(key, record));
@@ -83,6 +85,8 @@ public final class Acceptor {
         greatest = record == null ? greatest : Version.max(greatest, record.table.ballot());
         if (!ballot.isNewerThan(greatest)) {
             noteRejection(record);
+            return new Reply.Rejected(greatest);
+        } else if (request.yields() && record != null && record.promise.isNewerThan(stored)) {
             return new Reply.Rejected(greatest);
         }
         record = use(key, record, stored, nowNanos);
@@ -107,6 +111,7 @@ public final class Acceptor {
      * @param stored the version of the key's cell. If that is older than the request's, any older version not below it
      */
     public Reply.Voted accept(KeyOfMap key, Request.Accept request, Version stored, long nowNanos) {
+        Invariants.check(request.base() == null, "the base of a proposal is judged before its accept");
         Version version = request.cell().version();
         KeyRecord record = records.find(key);
         AppliedTable table = tableOf(request);

@@ -22,6 +22,9 @@ import org.jspecify.annotations.Nullable;
  *       cell, and a quorum of votes completes it. Any failure leads to the next prepare.
  * </ol>
  *
+ * <p>An {@linkplain Round#optimistic optimistic} first round prepares only on the coordinator's own replica, and lets
+ * each other replica do its prepare together with the accept: step 20.
+ *
  * <p>Source: Rystsov, "CASPaxos: Replicated State Machines without logs", 2018.
  */
 public final class CasMachine implements Machine {
@@ -125,14 +128,25 @@ public final class CasMachine implements Machine {
         prepare = next;
         promisedNanos = NO_TIME;
         state = State.PREPARING;
-        next.start(mode == Mode.REPAIR || firstInDoubt(round.quorum()) != null);
+        if (round.optimistic()) {
+            Invariants.check(mode == Mode.CONDITIONAL && accepts.isEmpty(), "only a first attempt is optimistic");
+            Invariants.check(
+                    round.quorum().isReachedWithAnyOther(round.self()),
+                    "I1: the two promises behind an optimistic accept are a quorum");
+            next.startAtHome();
+        } else {
+            next.start(mode == Mode.REPAIR || firstInDoubt(round.quorum()) != null);
+        }
     }
 
     @Override
     public void onReply(int exchange, NodeId from, Reply reply) {
         boolean collects = state == State.PREPARING || state == State.RESOLVING;
         if (prepare != null && exchange == prepare.exchange()) {
-            if (collects) {
+            if (collects && prepare.round().optimistic()) {
+                prepare.onReply(from, reply, false);
+                onOwnPromise(reply);
+            } else if (collects) {
                 prepare.onReply(from, reply, state == State.PREPARING);
                 onPromises(false);
             }
@@ -155,6 +169,8 @@ public final class CasMachine implements Machine {
             if (prepare().isPromised()) {
                 promisedNanos = promisedNanos == NO_TIME ? nowNanos : promisedNanos;
                 onPromises(nowNanos - promisedNanos >= STRAGGLER_WAIT_NANOS);
+            } else if (prepare().round().optimistic()) {
+                retryIfDue(nowNanos);
             } else if (prepare().onTick(nowNanos)) {
                 retry(prepare().failure());
             }
@@ -167,6 +183,24 @@ public final class CasMachine implements Machine {
             above = Version.max(above, lastAccept().greatest());
         }
         if (state == State.ACCEPTING || state == State.PREPARING) {
+            retry(Retry.NOW);
+        }
+    }
+
+    /** Step 20. */
+    private void onOwnPromise(Reply reply) {
+        if (reply instanceof Reply.Promise promise) {
+            base = promise.cell();
+            table = promise.table().with(Version.of(base));
+            evaluate();
+        } else {
+            retry(Retry.NOW);
+        }
+    }
+
+    /** An ordinary round can do without the coordinator's own replica, whose disk may have stalled. */
+    private void retryIfDue(long nowNanos) {
+        if (nowNanos - prepare().round().hurryNanos() >= 0) {
             retry(Retry.NOW);
         }
     }
@@ -322,6 +356,10 @@ public final class CasMachine implements Machine {
             complete(base);
         } else if (next != null) {
             propose(next, true);
+        } else if (promises.round().optimistic()) {
+            // One replica does not show that the base is the key's value.
+            seen.add(baseVersion);
+            retry(Retry.NOW);
         } else if (inDoubt || !promises.isChosen(baseVersion)) {
             // An earlier proposal can still be chosen until a higher ballot is.
             proposeBase(inDoubt);
@@ -359,8 +397,13 @@ public final class CasMachine implements Machine {
     private void propose(Cell cell, boolean tracked) {
         Round round = prepare().round();
         Invariants.check(cell.version().equals(round.ballot()), "a proposal has the version of its ballot");
-        Invariants.check(mode == Mode.BLIND || mayBuildOnBase(), "I4: the base is chosen or older than the prepare");
-        Request.Accept accept = new Request.Accept(Request.Kind.PROPOSAL, cell, table.proposedUnder(round.ballot()));
+        // A replica takes an optimistic proposal only if it has the base too, which is then chosen.
+        Invariants.check(
+                mode == Mode.BLIND || round.optimistic() || mayBuildOnBase(),
+                "I4: the base is chosen or older than the prepare");
+        Request.Base assumed = round.optimistic() ? new Request.Base(Version.of(base), table.ballot()) : null;
+        Request.Accept accept =
+                new Request.Accept(Request.Kind.PROPOSAL, cell, table.proposedUnder(round.ballot()), assumed);
         // A quorum had nothing newer after the batch began, so every newer cell is concurrent with it (I4).
         AcceptRound votes = new AcceptRound(exchanges++, round, accept, -1L, out);
         accepts.forEach(AcceptRound::abandon);
@@ -370,7 +413,7 @@ public final class CasMachine implements Machine {
             proposals.add(new Proposal(votes, results));
         }
         state = State.ACCEPTING;
-        votes.start(false);
+        votes.start(round.optimistic());
     }
 
     private void onVotes(AcceptRound votes, boolean overdue) {

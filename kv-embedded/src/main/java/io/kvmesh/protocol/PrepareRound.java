@@ -43,6 +43,11 @@ final class PrepareRound {
         ask(first);
     }
 
+    /** Asks the coordinator's own replica alone, for an optimistic round. */
+    void startAtHome() {
+        ask(round.local());
+    }
+
     private void ask(long replicas) {
         long fresh = replicas & ~asked;
         asked |= fresh;
@@ -53,7 +58,7 @@ final class PrepareRound {
 
     private void send(long to) {
         if (to != 0) {
-            out.send(exchange, quorum.list(to), new Request.Prepare(round.ballot()));
+            out.send(exchange, quorum.list(to), new Request.Prepare(round.ballot(), round.optimistic()));
         }
     }
 

@@ -153,6 +153,16 @@ public final class Quorum {
         return isMajority;
     }
 
+    /** Whether a live replica is no majority quorum alone, and is one together with any other live replica. */
+    public boolean isReachedWithAnyOther(NodeId replica) {
+        long own = bit(replica) & live;
+        boolean isReached = isMajority && !joint && own != 0 && own != live && !isReachedBy(own);
+        for (long others = live & ~own; others != 0; others &= others - 1) {
+            isReached &= isReachedBy(own | Long.lowestOneBit(others));
+        }
+        return isReached;
+    }
+
     /** Whether the set is a majority of every group, whatever the level needs. */
     boolean hasMajorityIn(long set) {
         for (Group group : groups) {

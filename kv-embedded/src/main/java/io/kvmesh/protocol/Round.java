@@ -12,9 +12,22 @@ import java.util.List;
  * @param ballot a version that this member has not used for the key; {@link Version#NONE} for a read
  * @param clockTrusted false if the coordinator's clock gave the ballot, and no other member has confirmed that clock
  * @param hurryNanos when to stop waiting for silent replicas, and ask other replicas or fallbacks
+ * @param optimistic whether a compare-and-set tries to get by with one round trip: step 20. Needs a trusted clock and
+ *     {@link Quorum#isReachedWithAnyOther}
  */
 public record Round(
-        NodeId self, Quorum quorum, List<NodeId> order, Version ballot, boolean clockTrusted, long hurryNanos) {
+        NodeId self,
+        Quorum quorum,
+        List<NodeId> order,
+        Version ballot,
+        boolean clockTrusted,
+        long hurryNanos,
+        boolean optimistic) {
+    public Round(
+            NodeId self, Quorum quorum, List<NodeId> order, Version ballot, boolean clockTrusted, long hurryNanos) {
+        this(self, quorum, order, ballot, clockTrusted, hurryNanos, false);
+    }
+
     /** The set of the coordinator's own replica; empty if it has none. */
     long local() {
         return quorum.bit(self) & quorum.live();

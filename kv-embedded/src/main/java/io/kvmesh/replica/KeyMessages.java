@@ -14,6 +14,7 @@ import io.kvmesh.protocol.Arbiter.Claim;
 import io.kvmesh.protocol.Reply;
 import io.kvmesh.protocol.Request;
 import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
+import io.kvmesh.runtime.Invariants;
 import io.kvmesh.transport.Verb;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -35,6 +36,9 @@ public final class KeyMessages {
 
     /** The code of an accept with a table is this plus that of the {@link WriteKind}. */
     private static final int ACCEPT_CODES = 5;
+
+    /** The code of a proposal with a base. Its coordinator's clock gave the ballot. */
+    private static final int OPTIMISTIC_CODE = 10;
 
     private static final int NO_CLAIM = 0xFF;
     private static final int TURN_BYTES = 1 + 8 + 8;
@@ -70,7 +74,8 @@ public final class KeyMessages {
     public static int requestBytes(KeyRequest request) {
         int head = ReplicaMessages.headBytes(request.key().key());
         if (request.request() instanceof Request.Accept accept) {
-            return head + ReplicaMessages.writeBytes(accept.cell()) + tableBytes(accept.table()) + TURN_BYTES;
+            int tail = accept.base() == null ? TURN_BYTES : 2 * VERSION_BYTES;
+            return head + ReplicaMessages.writeBytes(accept.cell()) + tableBytes(accept.table()) + tail;
         }
         return head + (request.request() instanceof Request.Read ? 1 : 2 * VERSION_BYTES + 1 + TURN_BYTES);
     }
@@ -80,7 +85,14 @@ public final class KeyMessages {
         ReplicaMessages.putHead(to, request.epoch(), map, request.key().key());
         if (request.request() instanceof Request.Accept accept) {
             WriteKind kind = WriteKind.of(accept.kind(), request.byClock());
-            if (tables) {
+            Request.Base base = accept.base();
+            if (base != null) {
+                Invariants.check(tables, "a member of version 5 gets no optimistic proposal");
+                ReplicaMessages.putCell(to, accept.cell());
+                putTable(to.putByte(OPTIMISTIC_CODE), accept.table());
+                ReplicaMessages.putVersion(to, base.version());
+                ReplicaMessages.putVersion(to, base.tableBallot());
+            } else if (tables) {
                 ReplicaMessages.putCell(to, accept.cell());
                 putTable(to.putByte(ACCEPT_CODES + WRITE_KINDS.indexOf(kind)), accept.table());
                 putTurn(to, request.turn());
@@ -123,6 +135,9 @@ public final class KeyMessages {
     private static Received readAccept(NodeId sender, RingEpoch epoch, KeyOfMap key, ByteReader from) {
         Cell cell = ReplicaMessages.readCell(from);
         int code = from.readUnsignedByte();
+        if (code == OPTIMISTIC_CODE) {
+            return received(new KeyRequest(sender, epoch, key, readOptimistic(cell, from), true, false, null), true);
+        }
         boolean tables = code >= ACCEPT_CODES;
         WriteKind kind =
                 tables ? byCode(WRITE_KINDS, code - ACCEPT_CODES, "kind of write") : WriteKind.readFrom(code, from);
@@ -133,6 +148,15 @@ public final class KeyMessages {
             turn = readTurn(from);
         }
         return received(new KeyRequest(sender, epoch, key, accept, kind == WriteKind.PLAIN, false, turn), tables);
+    }
+
+    private static Request.Accept readOptimistic(Cell cell, ByteReader from) {
+        AppliedTable table = readTableOf(cell, from);
+        if (table == null) {
+            throw new MalformedBytesException("an optimistic proposal lacks its table");
+        }
+        Request.Base base = new Request.Base(ReplicaMessages.readVersion(from), ReplicaMessages.readVersion(from));
+        return new Request.Accept(Request.Kind.PROPOSAL, cell, table, base);
     }
 
     private static Received received(KeyRequest request, boolean tables) {

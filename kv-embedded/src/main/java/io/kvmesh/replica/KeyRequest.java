@@ -28,6 +28,11 @@ public record KeyRequest(
         return new KeyRequest(from, epoch, key, accept, false, false, null);
     }
 
+    /** This request with another content. */
+    KeyRequest with(Request other) {
+        return new KeyRequest(from, epoch, key, other, byClock, wantsLease, turn);
+    }
+
     /**
      * A message to the arbiter that rides on a request. Other replicas ignore it.
      *

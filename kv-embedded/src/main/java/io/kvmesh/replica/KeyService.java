@@ -58,13 +58,17 @@ public final class KeyService {
      * @param withTable whether the reply to a read is to carry the table of a proposal's cell
      */
     public void serve(KeyRequest request, boolean withTable, DiskAccess disk, Responder responder) {
-        if (request.request() instanceof Request.Accept) {
-            replica.accept(request, responder);
+        if (request.request() instanceof Request.Accept accept) {
+            if (accept.base() == null) {
+                replica.accept(request, responder);
+            } else {
+                serve(request.with(accept.prepare()), false, disk, new OptimisticAccept(replica, request, responder));
+            }
             return;
         }
         try {
             if (request.request() instanceof Request.Prepare prepare) {
-                prepare(request, prepare.ballot(), disk, responder);
+                prepare(request, prepare, disk, responder);
             } else {
                 ReadLeases.Grant lease = request.wantsLease()
                         ? replica.grantLease(request.key().map(), request.key().key(), request.from())
@@ -76,7 +80,8 @@ public final class KeyService {
         }
     }
 
-    private void prepare(KeyRequest request, Version ballot, DiskAccess disk, Responder responder) {
+    private void prepare(KeyRequest request, Request.Prepare prepare, DiskAccess disk, Responder responder) {
+        Version ballot = prepare.ballot();
         Runnable retry = () -> {
             if (!responder.isExpired()) {
                 serve(request, false, DiskAccess.ALLOWED, responder);
@@ -87,7 +92,7 @@ public final class KeyService {
         }
         boolean isFarAhead = hlc.isTooFarAhead(ballot.timestampMicros());
         lookUp(request, disk, responder, mayBlock -> {
-            Reply reply = replica.prepare(request.key(), ballot, isFarAhead, mayBlock);
+            Reply reply = replica.prepare(request.key(), prepare, isFarAhead, mayBlock);
             return reply == null ? null : KeyReply.of(reply, replica.turns().onTag(request));
         });
     }

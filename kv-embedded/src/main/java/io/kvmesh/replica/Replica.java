@@ -187,7 +187,9 @@ public final class Replica {
                 // After a rejection the proposer keeps its turn for the next attempt.
                 turns.onTag(request);
             }
-            Claim claim = accept.kind() == Request.Kind.BLIND ? turns.claimAgainst(request) : null;
+            boolean isWithoutTurn = accept.kind() == Request.Kind.BLIND
+                    || (accept.kind() == Request.Kind.PROPOSAL && request.turn() == null);
+            Claim claim = isWithoutTurn ? turns.claimAgainst(request) : null;
             boolean isUsual = claim == null && vote.vote() == Reply.Vote.ACCEPTED;
             responder.onReply(isUsual ? KeyReply.ACCEPTED : KeyReply.of(vote, claim));
         }
@@ -368,7 +370,7 @@ public final class Replica {
      * @return null if that takes the disk, and the calling thread may not read it
      */
     @Nullable
-    Reply prepare(KeyOfMap key, Version ballot, boolean isFarAhead, boolean mayBlock) {
+    Reply prepare(KeyOfMap key, Request.Prepare prepare, boolean isFarAhead, boolean mayBlock) {
         while (true) {
             SeenCell seen = mayBlock ? engine.see(key.map(), key.key()) : engine.seeResident(key.map(), key.key());
             if (seen == null) {
@@ -376,7 +378,7 @@ public final class Replica {
             }
             long nowNanos = clock.monotonicNanos();
             Reply reply = engine.<@Nullable Reply>exclusively(() -> engine.isUnchanged(key.map(), key.key(), seen)
-                    ? acceptor.prepare(key, ballot, isFarAhead, seen.cell(), nowNanos)
+                    ? acceptor.prepare(key, prepare, isFarAhead, seen.cell(), nowNanos)
                     : null);
             if (reply != null) {
                 return reply;

@@ -20,6 +20,29 @@ class AcceptorTest {
     private final Acceptor acceptor = new Acceptor();
 
     @Test
+    void anOptimisticProposalNeedsTheSameCellAndNoBetterTable() {
+        AppliedTable own = AppliedTable.lost(version(11));
+        Request.Accept proposal = new Request.Accept(
+                Request.Kind.PROPOSAL,
+                cell(31),
+                own.proposedUnder(version(31)),
+                new Request.Base(version(20), own.ballot()));
+
+        assertThat(proposal.rejectionAfter(new Reply.Promise(cell(20), own))).isNull();
+        assertThat(proposal.rejectionAfter(new Reply.Promise(cell(20), AppliedTable.EMPTY)))
+                .isNull();
+        assertThat(proposal.rejectionAfter(new Reply.Promise(cell(22), own))).isNotNull();
+        assertThat(proposal.rejectionAfter(new Reply.Promise(null, AppliedTable.EMPTY)))
+                .isNotNull();
+        assertThat(proposal.rejectionAfter(new Reply.Promise(cell(20), own.proposedUnder(version(13)))))
+                .isNotNull();
+        assertThat(proposal.rejectionAfter(new Reply.Promise(cell(20), AppliedTable.EMPTY.proposedUnder(version(11)))))
+                .isNotNull();
+        assertThat(proposal.rejectionAfter(new Reply.Rejected(version(41))))
+                .isEqualTo(new Reply.Voted(Reply.Vote.UNSURE, version(41)));
+    }
+
+    @Test
     void aPromiseRejectsLowerBallotsAndCellsButNoChosenCell() {
         prepare(KEY, 21);
 
@@ -54,7 +77,7 @@ class AcceptorTest {
 
     @Test
     void anEvictedPromiseFromTheFutureBindsOnlyItsKey() {
-        acceptor.prepare(KEY, version(1_001), true, null, 0);
+        acceptor.prepare(KEY, new Request.Prepare(version(1_001)), true, null, 0);
         acceptor.evict(KEY);
 
         assertThat(prepare(KEY, 999)).isInstanceOf(Reply.Rejected.class);
@@ -88,7 +111,7 @@ class AcceptorTest {
         assertThat(acceptor.tableOf(key(0, 1), version(21)).applied()).containsExactly(version(21));
         assertThat(acceptor.tableOf(key(0, 0), version(21)).applied()).isEmpty();
 
-        acceptor.prepare(key(1, 0), version(21), false, null, KeyRecords.RETAINED_NANOS + 1);
+        acceptor.prepare(key(1, 0), new Request.Prepare(version(21)), false, null, KeyRecords.RETAINED_NANOS + 1);
 
         assertThat(acceptor.floorMicros(0)).isEqualTo(21);
         assertThat(acceptor.tableOf(contended, version(21)).applied()).isEmpty();
@@ -235,7 +258,7 @@ class AcceptorTest {
     @Test
     void aNewReplicaKeepsThePromisesOfItsSource() {
         Acceptor source = new Acceptor();
-        source.prepare(KEY, version(21), false, null, 0);
+        source.prepare(KEY, new Request.Prepare(version(21)), false, null, 0);
 
         acceptor.inherit(0, source.highestPromiseMicros(0));
 
@@ -245,7 +268,7 @@ class AcceptorTest {
     }
 
     private Reply prepare(KeyOfMap key, long micros) {
-        return acceptor.prepare(key, version(micros), false, null, 0);
+        return acceptor.prepare(key, new Request.Prepare(version(micros)), false, null, 0);
     }
 
     private void propose(KeyOfMap key, long micros) {
@@ -261,7 +284,8 @@ class AcceptorTest {
 
     /** The table in a promise, while the key has a cell with this timestamp. */
     private AppliedTable tableAt(KeyOfMap key, long storedMicros) {
-        return ((Reply.Promise) acceptor.prepare(key, version(99), false, cell(storedMicros), 0)).table();
+        return ((Reply.Promise) acceptor.prepare(key, new Request.Prepare(version(99)), false, cell(storedMicros), 0))
+                .table();
     }
 
     private static Cell cell(long micros) {

@@ -78,7 +78,11 @@ class KeyMessagesTest {
             write(VERSION_6, request(accept(Kind.BLIND, null)), "06" + "00" + "ff"),
             write(VERSION_6, tagged(accept(Kind.PROPOSAL, TABLE), Claim.NONE), "07" + TABLE_HEX + "00" + TICKET_HEX),
             write(VERSION_6, request(accept(Kind.WRITE_BACK, null)), "08" + "00" + "ff"),
-            write(VERSION_6, request(accept(Kind.CHOSEN, LOST)), "09" + "01" + BALLOT_HEX + BALLOT_HEX + "ff"));
+            write(VERSION_6, request(accept(Kind.CHOSEN, LOST)), "09" + "01" + BALLOT_HEX + BALLOT_HEX + "ff"),
+            write(
+                    VERSION_6,
+                    byClock(new Request.Accept(Kind.PROPOSAL, CELL, TABLE, new Request.Base(OLDER, Version.NONE))),
+                    "0a" + TABLE_HEX + OLDER_HEX + NONE_HEX));
 
     static final List<ReplySample> REPLIES = List.of(
             reply(VERSION_5, Request.READ_CELL, new Reply.Value(Version.NONE, null, null), null, "05"),
@@ -210,7 +214,8 @@ class KeyMessagesTest {
         assertMalformedRequest(Verb.REPLICA_READ, "04", "flags 4");
         assertMalformedRequest(Verb.PROMISE, BALLOT_HEX + "04", "flags 4");
         assertMalformedRequest(Verb.PROMISE, BALLOT_HEX + "02" + "05" + TICKET_HEX, "claim 5");
-        assertMalformedRequest(Verb.REPLICA_WRITE, CELL_HEX + "0a" + "00ff", "kind of write");
+        assertMalformedRequest(Verb.REPLICA_WRITE, CELL_HEX + "0b" + "00ff", "kind of write");
+        assertMalformedRequest(Verb.REPLICA_WRITE, CELL_HEX + "0a" + "00" + NONE_HEX + NONE_HEX, "lacks its table");
         assertMalformedReply("0fff04" + BALLOT_HEX, "vote 4");
         assertMalformedReply("08", "status PAGE is no reply about one key");
         assertMalformedReply("10ff" + TABLE_HEX + "02", "one cell or none");

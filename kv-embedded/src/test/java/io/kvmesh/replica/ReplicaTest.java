@@ -114,7 +114,8 @@ class ReplicaTest {
 
     private Reply prepare(Key key, Version ballot) {
         boolean isFarAhead = ballot.timestampMicros() > clock.micros + SECOND;
-        return Objects.requireNonNull(replica.prepare(new KeyOfMap(MAP.id(), key), ballot, isFarAhead, true));
+        return Objects.requireNonNull(
+                replica.prepare(new KeyOfMap(MAP.id(), key), new Request.Prepare(ballot), isFarAhead, true));
     }
 
     private Reply.Promise promise(Version ballot) {
@@ -281,7 +282,7 @@ class ReplicaTest {
         assertThat(replica.horizonMicros(KeySpan.ofPartitions(4, 9))).isLessThan(BEGIN);
         Replica next = new Replica(engine, new RingFence(), clock);
         next.inherit(KeySpan.ofPartitions(3, 3), horizonMicros);
-        assertThat(next.prepare(new KeyOfMap(MAP.id(), KEY), at(BEGIN + 5), false, true))
+        assertThat(next.prepare(new KeyOfMap(MAP.id(), KEY), new Request.Prepare(at(BEGIN + 5)), false, true))
                 .isInstanceOf(Reply.Rejected.class);
     }
 

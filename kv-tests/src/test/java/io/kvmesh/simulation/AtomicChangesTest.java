@@ -271,9 +271,9 @@ class AtomicChangesTest {
         cluster.running()
                 .forEach(member -> visits(member).with(ConsistencyLevel.ALL).set("home", 0L));
         for (int member : List.of(1, 2)) {
-            assertThatThrownBy(() -> visits(cluster.member(member)).merge("home", (long) member, (old, more) -> {
+            assertThatThrownBy(() -> visits(cluster.member(member)).computeIfPresent("home", (key, old) -> {
                         cluster.network().isolate(member);
-                        return old + more;
+                        return old + member;
                     }))
                     .isInstanceOf(WriteTimeoutException.class);
         }

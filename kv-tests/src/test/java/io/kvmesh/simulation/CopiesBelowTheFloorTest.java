@@ -46,9 +46,9 @@ class CopiesBelowTheFloorTest {
     void aProposalOnAnAbsentReplicaDoesNotReplaceAValueThatWasRead() {
         cluster.network().isolate(0);
         cluster.settle();
-        assertThatThrownBy(() -> map(2).merge("k", "+1", (old, suffix) -> {
+        assertThatThrownBy(() -> map(2).computeIfPresent("k", (key, old) -> {
                     cluster.network().isolate(2);
-                    return old + suffix;
+                    return old + "+1";
                 }))
                 .isInstanceOf(KvException.class);
         assertThat(own(2)).isEqualTo("old+1");

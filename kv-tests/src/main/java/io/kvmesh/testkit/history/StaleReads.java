@@ -211,8 +211,7 @@ final class StaleReads {
     }
 
     /** Whether what the read saw may be the held version or something that is not older. */
-    private boolean sawAtLeast(
-            Holding holding, Operation read, List<Operation> deletes, Collection<Integer> replicas) {
+    private boolean sawAtLeast(Holding holding, Operation read, List<Operation> deletes, Collection<Integer> replicas) {
         if (read.value() != null) {
             Operation source = sources.get(read);
             // A value that nobody wrote is the business of another checker.

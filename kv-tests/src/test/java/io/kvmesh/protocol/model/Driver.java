@@ -44,6 +44,10 @@ abstract class Driver implements Machine.Effects {
         return Version.NONE;
     }
 
+    boolean isOptimistic() {
+        return false;
+    }
+
     final void start() {
         long deadlineNanos = cluster.nowNanos() + cluster.scheduler.timeoutNanos();
         member.later(TICK_NANOS, () -> tick(deadlineNanos));
@@ -67,7 +71,9 @@ abstract class Driver implements Machine.Effects {
         }
         List<NodeId> order = cluster.scheduler.order(member.id, quorum.list(quorum.live()));
         boolean trusted = member.clockTrusted || !fromClock.contains(ballot);
-        machine().begin(new Round(member.id, quorum, order, ballot, trusted, cluster.nowNanos() + HURRY_NANOS));
+        boolean optimistic = rounds == 1 && trusted && isOptimistic() && quorum.isReachedWithAnyOther(member.id);
+        long hurryNanos = cluster.nowNanos() + HURRY_NANOS;
+        machine().begin(new Round(member.id, quorum, order, ballot, trusted, hurryNanos, optimistic));
     }
 
     final Quorum quorum() {

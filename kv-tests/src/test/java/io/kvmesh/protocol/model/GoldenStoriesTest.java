@@ -106,6 +106,24 @@ class GoldenStoriesTest {
     }
 
     @Test
+    void optimisticCompareAndSet() throws IOException {
+        story.member('A').optimistic = true;
+        story.call('B', SET, "ABC");
+        story.call('A', APPEND, "ABC");
+
+        compare("cas-optimistic", "A computes on its own cell. The others have the same, so one round trip is enough.");
+    }
+
+    @Test
+    void optimisticCompareAndSetOnAStaleCell() throws IOException {
+        story.member('A').optimistic = true;
+        story.call('B', SET, "BC");
+        story.call('A', APPEND, "ABC");
+
+        compare("cas-optimistic-stale", "A has missed a write. Its proposal is stored nowhere, and it prepares.");
+    }
+
+    @Test
     void compareAndSetThatIsARead() throws IOException {
         story.call('A', SET, "ABC");
         story.call('A', PEEK, "ABC");

@@ -20,6 +20,9 @@ final class Member {
     boolean clockTrusted = true;
     boolean replicasSync;
 
+    /** Whether its conditional calls try to get by with one round trip. */
+    boolean optimistic;
+
     private final Deque<Call> queue = new ArrayDeque<>();
     private final List<Driver> drivers = new ArrayList<>();
     private final Set<Long> usedMicros = new HashSet<>();

@@ -112,6 +112,7 @@ final class ModelRun {
         boolean replicasSync = dice.oneIn(2);
         for (Member member : cluster.members) {
             member.replicasSync = replicasSync;
+            member.optimistic = dice.oneIn(2);
             member.clockTrusted = !dice.oneIn(6);
             if (faults.contains(Scenario.Fault.CLOCKS)) {
                 setClock(member);

@@ -51,7 +51,11 @@ final class Replica {
         } else if (isFromClock && isFarAhead(Driver.versionOf(request))) {
             return Reply.Failure.CLOCK_AHEAD;
         }
-        return request instanceof Request.Accept accept ? accept(accept) : prepare(Driver.versionOf(request));
+        if (request instanceof Request.Accept accept) {
+            Reply.Voted rejection = accept.base() == null ? null : accept.rejectionAfter(prepare(accept.prepare()));
+            return rejection == null ? accept(accept.withoutBase()) : rejection;
+        }
+        return prepare((Request.Prepare) request);
     }
 
     private Reply read(boolean withValue) {
@@ -60,10 +64,11 @@ final class Replica {
         return new Reply.Value(version, withValue ? cell : null, hasTable ? acceptor.tableOf(KEY, version) : null);
     }
 
-    private Reply prepare(Version ballot) {
+    private Reply prepare(Request.Prepare prepare) {
+        Version ballot = prepare.ballot();
         boolean isFarAhead = isFarAhead(ballot);
         bound = isFarAhead ? bound.withKey(KEY, ballot.timestampMicros()) : bound.withAll(ballot.timestampMicros());
-        Reply reply = acceptor.prepare(KEY, ballot, isFarAhead, cell, nowNanos());
+        Reply reply = acceptor.prepare(KEY, prepare, isFarAhead, cell, nowNanos());
         if (reply instanceof Reply.Promise promise) {
             auditor.onPromise(ballot, promise);
         }

@@ -48,9 +48,12 @@ final class Text {
 
     static String of(Request request) {
         if (request instanceof Request.Accept accept) {
-            return words(accept.kind()) + " " + of(accept.cell()) + suffix(accept.table());
+            return words(accept.kind()) + " " + of(accept.cell()) + suffix(accept.table())
+                    + (accept.base() == null
+                            ? ""
+                            : ", if it has " + of(accept.base().version()));
         } else if (request instanceof Request.Prepare prepare) {
-            return "prepare " + of(prepare.ballot());
+            return "prepare " + of(prepare.ballot()) + (prepare.yields() ? ", unless a promise is open" : "");
         }
         return request.equals(Request.READ_CELL) ? "read cell" : "read version";
     }

@@ -71,6 +71,11 @@ final class WriteDriver extends Driver implements WriteEffects {
     }
 
     @Override
+    boolean isOptimistic() {
+        return member.optimistic && machine instanceof CasMachine && !isRepair(calls.get(0));
+    }
+
+    @Override
     Version ballotAbove(Version above) {
         return member.nextVersion(above, machine instanceof WriteMachine);
     }

@@ -1,0 +1,83 @@
+package io.kvmesh.simulation;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.api.KvMap;
+import io.kvmesh.testkit.LinkSettings;
+import io.kvmesh.testkit.SimCluster;
+import io.kvmesh.testkit.SimThread;
+import io.kvmesh.testkit.junit.KvSim;
+import java.time.Duration;
+import java.util.concurrent.atomic.AtomicInteger;
+
+/** {@code merge} and {@code put} in one round trip: step 20 of the protocol. */
+class OptimisticUpdatesTest {
+    private static final Duration ONE_WAY = Duration.ofMillis(5);
+
+    @KvSim(members = 3, seeds = 2)
+    void mergeAndPutTakeOneRoundTripAndComputeTakesTwo(SimCluster cluster) {
+        confirmClocks(cluster);
+        cluster.network().use(LinkSettings.RELIABLE.withDelay(ONE_WAY, ONE_WAY));
+
+        assertThat(roundTrips(cluster, () -> map(cluster, 0).merge("k", 1L, Long::sum)))
+                .isEqualTo(1);
+        assertThat(roundTrips(cluster, () -> map(cluster, 1).merge("k", 1L, Long::sum)))
+                .isEqualTo(1);
+        assertThat(roundTrips(cluster, () -> map(cluster, 2).put("k", 7L))).isEqualTo(1);
+        assertThat(roundTrips(cluster, () -> map(cluster, 0).compute("k", (key, old) -> old + 1)))
+                .isEqualTo(2);
+        assertThat(map(cluster, 1).get("k")).isEqualTo(8);
+    }
+
+    @KvSim(members = 3, seeds = 2)
+    void aMemberThatHasMissedAWriteMergesWithThatWrite(SimCluster cluster) {
+        confirmClocks(cluster);
+        cluster.network().cut(0, 1);
+        map(cluster, 1).set("k", 10L);
+        assertThat(map(cluster, 0).with(ConsistencyLevel.ONE).get("k")).isNull();
+
+        assertThat(map(cluster, 0).merge("k", 1L, Long::sum)).isEqualTo(11);
+    }
+
+    /** The seeds differ in which member is the arbiter. */
+    @KvSim(members = 3, seeds = 3)
+    void aMergeDoesNotOvertakeASlowFunction(SimCluster cluster) {
+        confirmClocks(cluster);
+        AtomicInteger runs = new AtomicInteger();
+        cluster.member(0)
+                .run(
+                        "slow",
+                        () -> map(cluster, 0).compute("k", (key, old) -> {
+                            runs.incrementAndGet();
+                            SimThread.sleep(Duration.ofMillis(500));
+                            return old == null ? 100L : -1L;
+                        }));
+        cluster.runFor(Duration.ofMillis(100));
+
+        cluster.member(1).run("merge", () -> map(cluster, 1).merge("k", 1L, Long::sum));
+        cluster.member(2).run("merge", () -> map(cluster, 2).merge("k", 1L, Long::sum));
+        cluster.join(Duration.ofSeconds(10));
+
+        assertThat(runs).hasValue(1);
+        assertThat(map(cluster, 1).get("k")).isEqualTo(102);
+    }
+
+    /** Only a member whose clock another one has confirmed is optimistic. */
+    private static void confirmClocks(SimCluster cluster) {
+        for (int member = 0; member < 3; member++) {
+            map(cluster, member).with(ConsistencyLevel.ALL).put("other", 0L);
+        }
+    }
+
+    private static long roundTrips(SimCluster cluster, Runnable call) {
+        cluster.runFor(Duration.ofMillis(20));
+        long beforeNanos = cluster.loop().nowNanos();
+        call.run();
+        return (cluster.loop().nowNanos() - beforeNanos) / (2 * ONE_WAY.toNanos());
+    }
+
+    private static KvMap<String, Long> map(SimCluster cluster, int member) {
+        return cluster.member(member).store().map("m", String.class, Long.class);
+    }
+}
