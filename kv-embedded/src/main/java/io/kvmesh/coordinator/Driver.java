@@ -127,7 +127,13 @@ abstract class Driver extends EventLock implements Machine.Effects, ReplicaClien
         if (request instanceof Request.Accept accept && accept.kind() == Request.Kind.WRITE_BACK) {
             context.readRepairs().add(to.size());
         }
-        later(() -> client.send(to, request, access));
+        later(() -> {
+            client.send(to, request, access);
+            if (client.waitsWithoutTicks()) {
+                // This member's disk may have stalled.
+                feed(() -> requireTicks(client));
+            }
+        });
     }
 
     /** The exchange of a number; a new one belongs to the present round. Called under the lock. */

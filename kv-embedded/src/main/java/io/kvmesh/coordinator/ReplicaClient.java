@@ -80,6 +80,9 @@ final class ReplicaClient implements FailureLog.Asker, Responder, MissedWrite.Wr
     /** Null unless that cell goes to a data centre with several replicas. */
     private volatile @Nullable ForwardedWrite forwarded;
 
+    /** Read without a lock: a stale false only causes needless ticks. */
+    private boolean hasReply;
+
     private volatile boolean chosen;
     private volatile boolean timestampRejected;
     private volatile boolean timestampTaken;
@@ -209,6 +212,11 @@ final class ReplicaClient implements FailureLog.Asker, Responder, MissedWrite.Wr
         call();
     }
 
+    /** Whether only this member's replica was asked, and has not answered. */
+    boolean waitsWithoutTicks() {
+        return call == null && !hasReply;
+    }
+
     boolean hasAskedOthers() {
         return call != null;
     }
@@ -244,6 +252,7 @@ final class ReplicaClient implements FailureLog.Asker, Responder, MissedWrite.Wr
         if (forwarding != null) {
             forwarding.onAnswered(from);
         }
+        hasReply = true;
         acknowledged += reply.reply() instanceof Reply.Voted voted && voted.vote() == Reply.Vote.ACCEPTED ? 1 : 0;
         listener.onReply(this, from, reply);
     }

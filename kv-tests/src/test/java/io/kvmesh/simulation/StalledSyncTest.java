@@ -14,7 +14,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Whose thread waits when a disk that was quick stalls in a sync, in a store that is alone. */
+/** Whose thread waits when a disk that was quick stalls in a sync, in a mesh of one member. */
 class StalledSyncTest {
     private static final Duration STALL = Duration.ofSeconds(1);
 
@@ -66,5 +66,17 @@ class StalledSyncTest {
 
         cluster.runFor(STALL.multipliedBy(2));
         assertThat(writes.get(0)).isCompleted();
+    }
+
+    @Test
+    void anAsynchronousWriteEndsAtItsTimeout() {
+        SimCluster cluster = stalling();
+        Duration minute = Duration.ofMinutes(1);
+        cluster.member(0).disk().use(DiskSpeed.INSTANT.withSyncs(minute, minute));
+
+        CompletableFuture<Void> write = map(cluster).async().set("k", "last");
+        cluster.runFor(Duration.ofSeconds(3));
+
+        assertThat(write).isCompletedExceptionally();
     }
 }
