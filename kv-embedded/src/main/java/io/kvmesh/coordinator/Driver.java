@@ -129,8 +129,8 @@ abstract class Driver extends EventLock implements Machine.Effects, ReplicaClien
         }
         later(() -> {
             client.send(to, request, access);
-            if (client.waitsWithoutTicks()) {
-                // This member's disk may have stalled.
+            if (client.waitsWithoutTicks() && !context.isAlone()) {
+                // This member's disk may have stalled. A standalone store has no messenger to give ticks.
                 feed(() -> requireTicks(client));
             }
         });

@@ -73,10 +73,13 @@ class StalledSyncTest {
         SimCluster cluster = stalling();
         Duration minute = Duration.ofMinutes(1);
         cluster.member(0).disk().use(DiskSpeed.INSTANT.withSyncs(minute, minute));
+        CompletableFuture<Void> stalling = map(cluster).async().set("other", "stalls");
+        cluster.runFor(Duration.ofMillis(10));
 
         CompletableFuture<Void> write = map(cluster).async().set("k", "last");
         cluster.runFor(Duration.ofSeconds(3));
 
         assertThat(write).isCompletedExceptionally();
+        assertThat(stalling).isNotCompleted();
     }
 }
