@@ -170,7 +170,8 @@ public final class Acceptor {
         }
         KeyRecord record = table == null && !isWriteBack && known != null ? known : use(key, known, stored, nowNanos);
         if (table != null) {
-            record.contended |= isRival(record.stored, version);
+            // A prepare has made this check, and then noted the cell, which may be of any age.
+            record.contended |= !record.promise.equals(version) && isRival(record.stored, version);
             record.table = AppliedTable.better(record.table, table);
             highestMicros =
                     raise(highestMicros, key.key().partition(), table.ballot().timestampMicros());

@@ -95,6 +95,20 @@ class AcceptorTest {
     }
 
     @Test
+    void anOldCellOfAnotherMemberMakesNoKeyContended() {
+        Cell old = Cell.of(new byte[] {1}, new Version(11, B));
+        acceptor.prepare(KEY, new Request.Prepare(version(21)), false, old, 0);
+        AppliedTable table = AppliedTable.EMPTY.proposedUnder(version(21));
+        acceptor.accept(KEY, new Request.Accept(Request.Kind.PROPOSAL, cell(21), table), old.version(), 0);
+
+        for (int i = 1; i <= KeyRecords.RECENT_MAX; i++) {
+            propose(key(0, i), 21);
+        }
+
+        assertThat(acceptor.tableOf(KEY, version(21))).isEqualTo(AppliedTable.lost(version(21)));
+    }
+
+    @Test
     void ofRecordsThatAreNoLongerRecentOnlyContendedOnesAndOpenPromisesStay() {
         KeyOfMap open = key(0, -1);
         KeyOfMap contended = key(0, -2);
