@@ -32,8 +32,8 @@
     <exec.mainClass>io.kvmesh.examples.places.Places</exec.mainClass>
     <exec.skip>true</exec.skip>
 
-    <!-- Tests that only a campaign runs. -->
-    <excludedGroups>long | lincheck</excludedGroups>
+    <!-- The profile "slow" runs the first tag, and the profile "campaign" the other two. -->
+    <excludedGroups>slow | long | lincheck</excludedGroups>
     <!-- Most tests are over before code that was compiled with care would pay; those of a campaign are not. -->
     <test.jvm.compiler>-XX:TieredStopAtLevel=1</test.jvm.compiler>
     <!-- One argument line that starts on JDK 17 and on JDK 25, without notices about native access. -->
@@ -394,6 +394,13 @@
           </plugins>
         </pluginManagement>
       </build>
+    </profile>
+    <profile>
+      <!-- Also the tests that take seconds each. -->
+      <id>slow</id>
+      <properties>
+        <excludedGroups>long | lincheck</excludedGroups>
+      </properties>
     </profile>
     <profile>
       <!-- The long tests, with twenty times the rounds and seeds of the default build, under seeds that nobody has seen. -->

@@ -17,6 +17,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Callable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -85,6 +86,7 @@ class TakenDirectoryTest {
     }
 
     @Test
+    @Tag("slow")
     void anotherApplicationIsRefusedAndTakesNoLockAway() throws Exception {
         try (KvStore store = KvStore.open(directory)) {
             map(store).set("first", "value");
@@ -97,6 +99,7 @@ class TakenDirectoryTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
+    @Tag("slow")
     void aStoreThatLostItsDirectoryNoticesBeforeItWrites(boolean deleted) throws Exception {
         try (KvStore store = KvStore.open(directory)) {
             map(store).set("first", "value");

@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -84,6 +85,7 @@ class ChangedApplicationTest {
     }
 
     @Test
+    @Tag("slow")
     void aClassThatCannotBeStoredIsRefusedWhenTheStoreIsOpened() {
         assertThatThrownBy(() -> builder().register(AtomicLong.class).open())
                 .isInstanceOf(CodecException.class)

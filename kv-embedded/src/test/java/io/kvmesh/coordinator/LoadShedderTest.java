@@ -6,6 +6,7 @@ import io.kvmesh.api.OverloadedException;
 import io.kvmesh.runtime.Clock;
 import java.util.ArrayDeque;
 import java.util.LongSummaryStatistics;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -25,6 +26,7 @@ class LoadShedderTest implements Clock {
 
     @ParameterizedTest
     @ValueSource(ints = {1, 20})
+    @Tag("slow")
     void threeTimesTheCapacityIsRefusedAtTheDoorAndTheRestStaysQuick(int distance) {
         distanceMillis = distance;
         offer(3 * SERVED_PER_MILLI, 3_000);

@@ -24,6 +24,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -84,6 +85,7 @@ class ConnectionsTest {
     }
 
     @Test
+    @Tag("slow")
     void idleSlowAndHugeClientsHarmNobodyInASmallHeap() throws Exception {
         Path errors = directory.resolve("errors");
         Process member = new ProcessBuilder(

@@ -22,6 +22,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 import java.util.stream.Stream;
 import javax.net.ssl.SSLContext;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -104,6 +105,7 @@ class GateTest {
     }
 
     @Test
+    @Tag("slow")
     void eachRoleMayDoItsOwnOverTlsAndActsAreLoggedWithTheirAuthor() throws Exception {
         SSLContext tls = Certificates.selfSigned(directory, "localhost");
         ListAppender<ILoggingEvent> log = new ListAppender<>();

@@ -24,6 +24,7 @@ import java.util.TreeSet;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -74,6 +75,7 @@ class OpenApiTest {
     }
 
     @Test
+    @Tag("slow")
     void aMeshAnswersEachOperationAsItSaysAndDoesWhatIsAsked() {
         try (TestMesh mesh = new TestMesh(directory, 3)) {
             http = mesh.http(0);

@@ -31,6 +31,7 @@ class ForgottenMembersTest {
 
     @ParameterizedTest
     @CsvSource({"1, 0.0", "2, 0.0", "3, 0.1"})
+    @Tag("slow")
     void manyMoreMembersThanTheBoundComeAndGo(long seed, double loss) {
         TestMesh mesh = new TestMesh(seed);
         mesh.membersMax = 6;
@@ -214,6 +215,7 @@ class ForgottenMembersTest {
     /** Its run is the one that was forgotten, so nobody believes others about it, but all meet it themselves. */
     @ParameterizedTest
     @ValueSource(longs = {1, 2, 3})
+    @Tag("slow")
     void aMemberThatWasCutOffForLongComesBack(long seed) {
         TestMesh mesh = new TestMesh(seed);
         mesh.removeAfterNanos = MINUTE;

@@ -69,6 +69,7 @@ class MembershipTest {
 
     @ParameterizedTest
     @CsvSource({"3, 1", "3, 2", "3, 3", "3, 4", "20, 1", "20, 2"})
+    @Tag("slow")
     void aKilledMemberIsNoticedEverywhereWithinSixSeconds(int count, long seed) {
         TestMesh mesh = new TestMesh(seed);
         mesh.startAll(count);
@@ -127,6 +128,7 @@ class MembershipTest {
 
     @ParameterizedTest
     @CsvSource({"3, 2.0", "3, 2.5", "3, 3.0", "20, 2.0", "20, 2.5", "20, 3.0"})
+    @Tag("slow")
     void aMemberThatIsPausedForThreeSecondsIsNotSuspected(int count, double seconds) {
         TestMesh mesh = new TestMesh(count);
         mesh.startAll(count);

@@ -43,6 +43,7 @@ class RingMergeTest {
         "2, 1, 9, 0.3",
         "1, 2, 10, 0.3"
     })
+    @Tag("slow")
     void theYoungerOfTwoRingsGivesWay(int first, int second, long seed, double loss) {
         TestMesh mesh = apart(seed, first, second);
         RingState older = oldest(mesh);
@@ -298,6 +299,7 @@ class RingMergeTest {
     /** At first they hardly see each other, and found several rings. */
     @ParameterizedTest
     @CsvSource({"1, 2", "1, 4", "1, 6", "1, 8", "2, 25"})
+    @Tag("slow")
     void twentyThatStartOnABadNetworkEndInOneRing(int expected, long seed) {
         TestMesh mesh = new TestMesh(seed);
         mesh.loss = 0.75;

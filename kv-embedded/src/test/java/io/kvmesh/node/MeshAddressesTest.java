@@ -49,6 +49,7 @@ final class MeshAddressesTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"0.0.0.0", "::"})
+    @Tag("slow")
     void aMemberOnAllInterfacesTellsOthersWhatToDial(String all) throws Exception {
         SSLContext tls = Certificates.selfSigned(directory, "mesh");
         int port = freePort();
@@ -90,6 +91,7 @@ final class MeshAddressesTest {
     }
 
     @Test
+    @Tag("slow")
     void healthSaysWhyAMemberIsRefused() throws IOException {
         int port = freePort();
         try (KvStore first = member("first").bind("127.0.0.1", 0).open()) {

@@ -10,6 +10,7 @@ import io.kvmesh.transport.jgroups.Certificates;
 import java.nio.file.Path;
 import java.time.Duration;
 import javax.net.ssl.SSLContext;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -21,6 +22,7 @@ final class TlsMeshTest {
     Path directory = Path.of("");
 
     @Test
+    @Tag("slow")
     void membersShareTheirDataAndAStoreWithoutCertificateStaysOutside() throws Exception {
         SSLContext tls = Certificates.selfSigned(directory, "mesh");
         try (KvStore first = member("first").tls(tls).open()) {

@@ -51,6 +51,7 @@ class TokenAllocatorTest {
     }
 
     @Test
+    @Tag("slow")
     void whatAMemberHeldGoesToOthersAndNothingElseMovesWhenItLeaves() {
         List<RingMember> members = grow(20, index -> plain(random.nextLong()));
         Ring before = ring(members);
@@ -65,6 +66,7 @@ class TokenAllocatorTest {
     }
 
     @Test
+    @Tag("slow")
     void aHeavyMemberHoldsAsMuchMoreAsItsWeightSays() {
         List<RingMember> members = grow(
                 12,

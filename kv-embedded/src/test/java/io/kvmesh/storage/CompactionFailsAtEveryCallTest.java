@@ -28,6 +28,7 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -82,6 +83,7 @@ class CompactionFailsAtEveryCallTest {
 
     @ParameterizedTest
     @EnumSource
+    @Tag("slow")
     void nothingIsLostAndNothingComesBack(Kind kind) {
         Story undisturbed = new Story(kind, temporary.resolve("undisturbed"), Integer.MAX_VALUE);
         undisturbed.run();

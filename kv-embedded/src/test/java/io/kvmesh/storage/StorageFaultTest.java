@@ -21,6 +21,7 @@ import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.List;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -142,6 +143,7 @@ class StorageFaultTest {
     }
 
     @Test
+    @Tag("slow")
     void aDiskFullAtAnyCallOfAnOpeningLosesNothing() throws IOException {
         StorageFixture origin = new StorageFixture(temporary.resolve("origin"));
         StorageEngine engine = origin.open(origin.config(Durability.PERIODIC, 4_000, 4096));

@@ -32,6 +32,7 @@ import java.util.concurrent.atomic.AtomicLongArray;
 import java.util.concurrent.locks.LockSupport;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -83,6 +84,7 @@ class StorageRaceTest {
 
     @ParameterizedTest
     @EnumSource(Durability.class)
+    @Tag("slow")
     void readersFindWhatWasAcknowledgedWhileMemtablesBecomeTables(Durability durability) throws Exception {
         StorageEngine engine = open(durability, 12_000);
         flushesMin = 4;

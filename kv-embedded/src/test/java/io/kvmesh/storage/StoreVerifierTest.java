@@ -21,6 +21,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -143,6 +144,7 @@ class StoreVerifierTest {
     }
 
     @Test
+    @Tag("slow")
     void everyFlippedByteOfATableIsFound() throws IOException {
         filled().close();
         Path table = fixture.directory.resolve("tables/0000000002.sst");

@@ -10,6 +10,7 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import javax.tools.ToolProvider;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -23,6 +24,7 @@ class ModulePathTest {
      * again.
      */
     @Test
+    @Tag("slow")
     void anApplicationThatRequiresOnlyTheLibraryRunsAMember(@TempDir Path directory) throws Exception {
         Path module = Files.writeString(
                 directory.resolve("module-info.java"), "module app { requires io.kvmesh; opens app to io.kvmesh; }");

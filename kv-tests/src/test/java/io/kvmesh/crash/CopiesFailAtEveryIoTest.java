@@ -39,6 +39,7 @@ class CopiesFailAtEveryIoTest {
 
     @ParameterizedTest
     @EnumSource
+    @Tag("slow")
     void whatWasReportedAsDoneIsWholeAfterAFailureOfAnyCall(CopiesStory.Fault fault) {
         CopiesStory undisturbed = new CopiesStory(fault, 0);
         undisturbed.play();

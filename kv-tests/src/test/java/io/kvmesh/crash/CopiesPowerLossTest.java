@@ -46,6 +46,7 @@ class CopiesPowerLossTest {
     private static final MapDescriptor MAP = MapDescriptor.of("cities", "string/1", "string/1");
 
     @Test
+    @Tag("slow")
     void copiesTakenBetweenAllElseAreWholeAfterKillsAndPowerCuts() {
         int checked = 0;
         for (long seed = Effort.seed(); seed < Effort.seed() + SEEDS; seed++) {

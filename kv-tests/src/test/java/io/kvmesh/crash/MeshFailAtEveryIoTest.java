@@ -41,6 +41,7 @@ class MeshFailAtEveryIoTest {
 
     @ParameterizedTest
     @EnumSource
+    @Tag("slow")
     void whatAQuorumAcknowledgedIsThereAfterAFaultAtAnyCall(MeshStory.Fault fault) {
         MeshStory undisturbed = new MeshStory(fault, 0);
         undisturbed.play();

@@ -11,6 +11,7 @@ import io.kvmesh.testkit.bench.ChildJvm;
 import io.kvmesh.testkit.process.WriteScript;
 import java.nio.file.Path;
 import java.time.Duration;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -22,6 +23,7 @@ class DirectoryLockTest {
     private Path directory;
 
     @Test
+    @Tag("slow")
     void aSecondStoreIsRefusedInThisAndInAnotherProcessAndTheFirstGoesOn() {
         Path data = directory.resolve("data");
         try (KvStore first = LoneChild.open(data, Durability.PERIODIC)) {
@@ -43,6 +45,7 @@ class DirectoryLockTest {
     }
 
     @Test
+    @Tag("slow")
     void aProcessThatWasKilledLeavesNoLockBehind() {
         Path data = directory.resolve("killed");
         try (ChildJvm child = startChild()) {

@@ -18,6 +18,7 @@ class FreshJvmTest {
     private Path directory;
 
     @Test
+    @Tag("slow")
     void aStoreThatIsAloneOpensNoSocketPrintsNothingAndLeavesNoThread() throws IOException {
         OpenBench.Probe probe = OpenBench.probe(Path.of(System.getProperty("java.home")));
         System.out.println(probe);

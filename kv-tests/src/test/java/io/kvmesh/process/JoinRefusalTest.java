@@ -57,6 +57,7 @@ class JoinRefusalTest {
     }
 
     @Test
+    @Tag("slow")
     void aPortInUseIsNamedAndNothingIsLeftBehind() throws IOException {
         Path data = directory.resolve("data");
         try (ServerSocket taken = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {

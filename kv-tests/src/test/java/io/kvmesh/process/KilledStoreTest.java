@@ -40,6 +40,7 @@ class KilledStoreTest {
     private Path directory;
 
     @Test
+    @Tag("slow")
     void everyAcknowledgedWriteSurvivesSigkillAtRandomMoments() {
         System.out.println("seed " + SEED + "; repeat with -Dkvmesh.seed=" + SEED);
         ChildJvm next = startWarm(0);

@@ -18,6 +18,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.DisabledOnOs;
 import org.junit.jupiter.api.condition.OS;
@@ -57,11 +58,13 @@ class LimitedProcessTest {
     }
 
     @Test
+    @Tag("slow")
     void aStoreHasMoreTablesThanTheProcessMayOpenFiles() throws IOException, InterruptedException {
         run("-n 160", "tables");
     }
 
     @Test
+    @Tag("slow")
     void aHintStoreNamesItsFullDiskGoesOnAndShrinks() throws IOException, InterruptedException {
         run("-f 12000", "hints");
     }

@@ -26,6 +26,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Collectors;
 import java.util.stream.LongStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** What depends on the value before is right, whoever changes the key meanwhile and whatever happens to members. */
@@ -38,6 +39,7 @@ class AtomicChangesTest {
 
     /** Members take turns: none waits for long, and nobody is told that the outcome is not known. */
     @KvSim(members = 3, seeds = 10)
+    @Tag("slow")
     void aKeyThatAllMembersChangeAtOnceServesAllCallers(SimCluster cluster) {
         long beganNanos = cluster.loop().nowNanos();
         for (SimMember member : cluster.members()) {
@@ -52,6 +54,7 @@ class AtomicChangesTest {
     }
 
     @KvSim(members = 3, seeds = 20)
+    @Tag("slow")
     void noIncrementIsLostAmongRivals(SimCluster cluster) {
         for (SimMember member : cluster.members()) {
             member.run("first", () -> visit(member));

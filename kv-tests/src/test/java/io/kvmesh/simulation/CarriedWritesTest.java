@@ -19,6 +19,7 @@ import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -96,6 +97,7 @@ class CarriedWritesTest {
     /** Only the first write that the cut off replica is to carry itself waits, until another one carries it there. */
     @ParameterizedTest
     @CsvSource({"49, ALL", "50, EACH_QUORUM", "51, ALL"})
+    @Tag("slow")
     void aReplicaThatIsCutOffFromTheCoordinatorAnswersThroughTheCarrier(long seed, ConsistencyLevel level) {
         twoDataCenters(seed);
         map(0).set("k", "v");

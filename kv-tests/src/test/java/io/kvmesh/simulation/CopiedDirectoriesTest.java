@@ -21,6 +21,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Members whose directories are raw copies, as a snapshot of the volume or a copy of the machine has them. */
@@ -154,6 +155,7 @@ class CopiedDirectoriesTest {
 
     /** One copy after the other takes a member's place, while another member has missed some of the writes. */
     @Seeds({1, 2, 3, 4, 5})
+    @Tag("slow")
     void noOlderCopyBringsBackAnOldValue(long seed) {
         start(seed);
         Random random = new Random(seed);

@@ -8,6 +8,7 @@ import io.kvmesh.api.KvMap;
 import io.kvmesh.testkit.SimCluster;
 import java.time.Duration;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -64,6 +65,7 @@ class FlappedLinkTest {
     /** Nobody else tells two members that the other one lives. They suspect each other soon, and then make no calls. */
     @ParameterizedTest
     @ValueSource(ints = {3, 6, 8, 20, 60})
+    @Tag("slow")
     void twoMembersMeetAgainSoonAfterTheLinkIsWhole(int secondsCut) {
         try (SimCluster two = SimCluster.of(2).seed(12)) {
             two.start();

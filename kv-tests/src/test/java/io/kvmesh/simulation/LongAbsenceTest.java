@@ -12,6 +12,7 @@ import java.time.Duration;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** A member that was away for longer than gc grace answers no reads before it is compared with other replicas. */
@@ -83,6 +84,7 @@ class LongAbsenceTest {
     }
 
     @Seeds({1, 2, 3, 4})
+    @Tag("slow")
     void whatWasDeletedMeanwhileIsNeverReadFromIt(long seed) {
         start(seed);
         if (seed % 2 == 0) {
@@ -138,6 +140,7 @@ class LongAbsenceTest {
     }
 
     @Test
+    @Tag("slow")
     void aMemberThatFindsNobodyWaitsAndStillCountsAsAwayAfterARestart() {
         start(8);
         deleteEveryOther();

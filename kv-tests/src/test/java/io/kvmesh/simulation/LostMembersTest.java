@@ -30,6 +30,7 @@ class LostMembersTest {
     }
 
     @Seeds({1, 2, 3})
+    @Tag("slow")
     void aMemberThatIsDeadForLongIsTakenOutAndItsKeysAreStoredAnew(long seed) {
         start(5, 5, seed, Duration.ofMinutes(10));
         writeAll(0, "old");
@@ -52,6 +53,7 @@ class LostMembersTest {
     }
 
     @Seeds({1, 2})
+    @Tag("slow")
     void aRackThatIsLostForLongIsTakenOutAsAWhole(long seed) {
         racks = 3;
         start(6, 6, seed, Duration.ofMinutes(10));

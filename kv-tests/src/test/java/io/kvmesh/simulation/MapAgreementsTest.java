@@ -13,6 +13,7 @@ import java.time.Duration;
 import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** What all members go by once one of them has opened a map, and what becomes of it when it is dropped. */
@@ -24,6 +25,7 @@ class MapAgreementsTest {
     }
 
     @KvSim(members = 3, seeds = 3)
+    @Tag("slow")
     void othersOpenItWithTheSameTypesAndTimes(SimCluster cluster) {
         KvMap<String, String> first = cluster.member(0).store().map(SESSIONS.withTimeToLive(Duration.ofMinutes(1)));
         KvMap<String, String> second = open(cluster.member(1));
@@ -47,6 +49,7 @@ class MapAgreementsTest {
     }
 
     @KvSim(members = 3, seeds = 3)
+    @Tag("slow")
     void whatIsReadStaysInAMapWithAnIdleTime(SimCluster cluster) {
         KvMap<String, String> map = cluster.member(0).store().map(SESSIONS.withIdleTime(Duration.ofMinutes(10)));
         KvMap<String, String> other = open(cluster.member(1));

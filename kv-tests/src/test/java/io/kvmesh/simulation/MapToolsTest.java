@@ -16,6 +16,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Tag;
 
 /** Locks, counters and limits hold over all members, whatever happens to these. */
 class MapToolsTest {
@@ -27,6 +28,7 @@ class MapToolsTest {
     private long doubtful;
 
     @KvSim(members = 3, seeds = 20)
+    @Tag("slow")
     void oneAtATimeHoldsALock(SimCluster cluster) {
         for (SimMember member : cluster.members()) {
             member.run("holder", () -> {
@@ -111,6 +113,7 @@ class MapToolsTest {
     }
 
     @KvSim(members = 3, seeds = 10)
+    @Tag("slow")
     void aLimitHoldsForAllMembersTogether(SimCluster cluster) {
         List<Long> letThrough = new ArrayList<>();
         for (SimMember member : cluster.members()) {

@@ -21,6 +21,7 @@ import java.util.TreeMap;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Tag;
 
 /** What the collections of a map on a mesh show, of keys that lie on different members. */
 class MapViewsTest {
@@ -130,6 +131,7 @@ class MapViewsTest {
 
     /** Members die and come back, and others write. What nobody touches is shown once all the same. */
     @KvSim(members = 4, seeds = 10, settings = TwoCopies.class)
+    @Tag("slow")
     void whatStaysIsShownOnceWhileAllElseChanges(SimCluster cluster) {
         fill(map(cluster.member(0)), 200);
         cluster.member(1).run("writer", () -> {
@@ -173,6 +175,7 @@ class MapViewsTest {
 
     /** Each time the counter is deleted it begins with 1 again. One that went on from before would skip numbers. */
     @KvSim(members = 3, seeds = 10, settings = FewPartitions.class)
+    @Tag("slow")
     void whatIsComputedMeanwhileBeginsBeforeOrAfter(SimCluster cluster) {
         fill(map(cluster.member(0)), 100);
         TreeMap<Integer, Integer> results = new TreeMap<>();

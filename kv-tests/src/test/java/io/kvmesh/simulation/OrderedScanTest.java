@@ -26,6 +26,7 @@ import java.util.NavigableMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Tag;
 
 /** Scans in the order of the keys, which lie in all partitions and on different members. */
 class OrderedScanTest {
@@ -141,6 +142,7 @@ class OrderedScanTest {
 
     /** Their keys are listed before they are read, a quarter of them from other members. */
     @KvSim(members = 4, seeds = 2)
+    @Tag("slow")
     void largeRecordsThatAreWrittenDuringAScanAreShownAsTheyWereOrAsTheyAre(SimCluster cluster) {
         scanDuringWrites(cluster, 2_000, 900);
     }
@@ -249,6 +251,7 @@ class OrderedScanTest {
      * stored anew. A scan that fails goes on behind its last page.
      */
     @KvSim(members = 5, seeds = 1, settings = SoonRemoved.class)
+    @Tag("slow")
     void whatStaysIsShownOnceAndInOrderWhileAllElseChanges(SimCluster cluster) {
         NavigableMap<String, Integer> entries = fill(map(cluster.member(0)), 300);
         NavigableMap<String, Integer> stay = new TreeMap<>(entries);

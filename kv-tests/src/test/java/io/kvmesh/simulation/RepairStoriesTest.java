@@ -92,6 +92,7 @@ class RepairStoriesTest {
     }
 
     @Seeds({1, 2, 3})
+    @Tag("slow")
     void whatAReplicaMissedForLongArrivesWithOneRepair(long seed) {
         start(3, seed);
         writeAll("old");
@@ -356,6 +357,7 @@ class RepairStoriesTest {
     }
 
     @Seeds({14, 15, 16})
+    @Tag("slow")
     void writesGoOnDuringTheRepairOverABadNetwork(long seed) {
         start(3, seed);
         writeAll("v");
@@ -392,6 +394,7 @@ class RepairStoriesTest {
     }
 
     @Test
+    @Tag("slow")
     void aMapThatTheFirstReplicaNeverHeardOfIsRepaired() {
         start(3, 17);
         cluster.network().isolate(0);
@@ -409,6 +412,7 @@ class RepairStoriesTest {
     }
 
     @Test
+    @Tag("slow")
     void morePagesThanOneAreMovedInBothDirections() {
         start(3, 18, settings -> settings.memtableBytes(1 << 20));
         cluster.network().isolate(2);

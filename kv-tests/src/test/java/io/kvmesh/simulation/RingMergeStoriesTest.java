@@ -43,6 +43,7 @@ class RingMergeStoriesTest {
 
     @ParameterizedTest
     @CsvSource({"1, 3, 3", "2, 3, 3", "3, 1, 1", "4, 1, 3", "5, 3, 1", "6, 2, 4", "7, 4, 2"})
+    @Tag("slow")
     void allThatWasAcknowledgedOnEitherSideIsThere(long seed, int first, int second) {
         apart(seed, first, second);
         writeOn(0, first);
@@ -63,6 +64,7 @@ class RingMergeStoriesTest {
 
     /** Each time another one, at another moment, of both sides. */
     @Seeds({21, 22, 23, 24, 25, 26})
+    @Tag("slow")
     void membersDieInTheMiddleAndComeBack(long seed) {
         apart(seed, 3, 3);
         writeOn(0, 3);

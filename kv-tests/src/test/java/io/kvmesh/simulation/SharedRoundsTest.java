@@ -18,6 +18,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 
 /** Calls that a member has at the same time share rounds and frames, and each is right for itself. */
 class SharedRoundsTest {
@@ -32,6 +33,7 @@ class SharedRoundsTest {
     }
 
     @KvSim(seeds = 3)
+    @Tag("slow")
     void dozensOfCallersSetAndReadOneKeyWithoutAnError(SimCluster cluster) {
         AtomicInteger calls = new AtomicInteger();
         for (int caller = 0; caller < 63; caller++) {

@@ -113,6 +113,7 @@ class StreamingStoriesTest {
     }
 
     @Seeds({1, 2, 3, 4})
+    @Tag("slow")
     void aJoinerThatWasKilledHalfWayFetchesOnlyTheRest(long seed) {
         startThree(seed);
         joinUpToHalf();

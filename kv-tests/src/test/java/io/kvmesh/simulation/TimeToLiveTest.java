@@ -11,6 +11,7 @@ import io.kvmesh.testkit.SimMember;
 import io.kvmesh.testkit.junit.KvSim;
 import java.time.Duration;
 import java.util.Objects;
+import org.junit.jupiter.api.Tag;
 
 /** Values that are there for a while, and changes that depend on a version. */
 class TimeToLiveTest {
@@ -49,6 +50,7 @@ class TimeToLiveTest {
     }
 
     @KvSim(members = 3, seeds = 5)
+    @Tag("slow")
     void aSessionThatIsUsedStays(SimCluster cluster) {
         map(cluster.member(0)).withTimeToLive(MINUTE).set("s", 1);
         for (int i = 0; i < 6; i++) {

@@ -27,6 +27,7 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.IntStream;
 import java.util.zip.CRC32C;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -183,6 +184,7 @@ class TwoMembersTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"012", "021", "102", "120", "201", "210"})
+    @Tag("slow")
     void threeAreStoppedDownToOneAndStartedInAnyOrder(String order) {
         start(3, (index, builder) -> builder.hintWindow(Duration.ZERO));
         cluster.member(2).kill();
@@ -203,6 +205,7 @@ class TwoMembersTest {
 
     @ParameterizedTest
     @ValueSource(ints = {2, 3, 5})
+    @Tag("slow")
     void theLastOfFiveServesWhatItHolds(int copies) {
         start(5, (index, builder) -> builder.replicationFactor(copies));
         cluster.members().subList(1, 5).forEach(SimMember::stop);

@@ -10,6 +10,7 @@ import java.nio.file.AccessDeniedException;
 import java.nio.file.Path;
 import java.time.Duration;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -51,6 +52,7 @@ class UndeletableFilesTest {
 
     @ParameterizedTest
     @CsvSource({"DELETE, .seg", "RENAME, .seg", "DELETE, .sst", "DELETE, ''"})
+    @Tag("slow")
     void areDeletedLaterAndTheStoreStaysWritable(IoOperation refused, String suffix) {
         write("before ");
         long segments = files(".seg");

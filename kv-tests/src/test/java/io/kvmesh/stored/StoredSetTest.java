@@ -15,6 +15,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import org.awaitility.Awaitility;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -91,6 +92,7 @@ class StoredSetTest {
     /** Under new addresses: that of a member is no part of it. */
     @ParameterizedTest
     @ValueSource(ints = 1)
+    @Tag("slow")
     void membersComeBackAndPassOnWhatOneOfThemMissed(int set) throws IOException {
         Clock clock = StoredSet.unpack(set, directory);
         List<String> addresses = addresses();

@@ -20,6 +20,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.stream.LongStream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Each job of each member fails once with an exception and once with an error, and its work is done all the same. */
@@ -159,6 +160,7 @@ class JobFailuresTest {
     }
 
     @Test
+    @Tag("slow")
     void whateverAJobThrowsItsWorkIsDone() throws IOException {
         cluster.loop().threads().use(this::next);
         for (int i = 0; i < 3; i++) {

@@ -12,6 +12,7 @@ import java.util.BitSet;
 import java.util.List;
 import java.util.Optional;
 import java.util.TreeMap;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -47,6 +48,7 @@ class CompactionSimulationTest {
         "4, 2, 11.0, 10, 2.0",
         "10, 2, 20.0, 8, 2.0"
     })
+    @Tag("slow")
     void overwritesAtRandomCostWhatTheStrategyPromises(
             int fanout, int overlapMax, double rewritesMax, int tablesMax, double spaceMax) {
         CompactionPicker picker = picker(fanout, overlapMax);

@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Readers of a memtable that is written meanwhile, on threads of their own. */
@@ -57,6 +58,7 @@ class MemtableRaceTest {
     }
 
     @Test
+    @Tag("slow")
     void keysThatWerePutAreFound() throws InterruptedException {
         race((round, acknowledged, random) -> {
             int index = acknowledged - 1 - random.nextInt(Math.min(LATEST, acknowledged));
@@ -65,6 +67,7 @@ class MemtableRaceTest {
     }
 
     @Test
+    @Tag("slow")
     void neighboursOfKeysThatWerePutAreFound() throws InterruptedException {
         race((round, acknowledged, random) -> {
             Key key = round.keys.get(acknowledged - 1 - random.nextInt(Math.min(LATEST, acknowledged)));
@@ -80,6 +83,7 @@ class MemtableRaceTest {
     }
 
     @Test
+    @Tag("slow")
     void walksShowAllKeysThatWerePutBefore() throws InterruptedException {
         race((round, acknowledged, random) -> {
             boolean isForward = random.chance(0.5);

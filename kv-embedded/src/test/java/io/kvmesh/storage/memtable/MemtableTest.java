@@ -43,6 +43,7 @@ class MemtableTest {
 
     @ParameterizedTest
     @ValueSource(longs = {1, 2, 3})
+    @Tag("slow")
     void agreesWithASortedMap(long seed) {
         RandomSource random = RandomSource.seeded(seed);
         NavigableMap<Key, Cell> model = new TreeMap<>();

@@ -8,6 +8,7 @@ import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.model.Key;
 import java.nio.charset.StandardCharsets;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -60,6 +61,7 @@ class BloomFilterTest {
 
     @ParameterizedTest
     @ValueSource(ints = {4, 6, 8, 10, 14})
+    @Tag("slow")
     void everyKeyIsFoundAndFalsePositivesAreNearTheory(int bitsPerKey) {
         double measured = falsePositives(100_000, bitsPerKey, bitsPerKey > 10 ? 3_000_000 : 1_000_000);
         assertThat(measured / theoryOfGroups(bitsPerKey)).isBetween(0.95, 1.05);

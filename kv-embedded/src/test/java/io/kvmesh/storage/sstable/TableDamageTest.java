@@ -27,6 +27,7 @@ import java.util.List;
 import java.util.NavigableMap;
 import java.util.TreeMap;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -88,6 +89,7 @@ class TableDamageTest {
     /** Each compression takes its turn at the bytes, which are nearly the same ones. */
     @ParameterizedTest
     @EnumSource
+    @Tag("slow")
     void everyFlippedByteIsReportedByReadersAndByTheVerifier(Compression compression) throws IOException {
         records = TableFixture.records(RandomSource.seeded(22), 40);
         byte[] whole = write(compression);

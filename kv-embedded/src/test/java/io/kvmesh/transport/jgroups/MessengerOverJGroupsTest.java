@@ -19,6 +19,7 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -168,6 +169,7 @@ final class MessengerOverJGroupsTest {
      * again.
      */
     @Test
+    @Tag("slow")
     void aPeerWhoseConnectionsStaySilentIsDialledAnew() throws Exception {
         try (FrozenLink toOne = new FrozenLink();
                 FrozenLink toTwo = new FrozenLink();

@@ -19,6 +19,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import javax.net.ssl.SSLContext;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -32,6 +33,7 @@ class SecretProofTest {
     Path directory;
 
     @Test
+    @Tag("slow")
     void onlyMembersWithTheSecretJoinAlsoWhileItIsChanged() throws Exception {
         SSLContext tls = Certificates.selfSigned(directory, "mesh");
         try (CapturedLog log = new CapturedLog();

@@ -22,6 +22,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import javax.net.ssl.SSLContext;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -52,6 +53,7 @@ final class TlsTest {
     }
 
     @Test
+    @Tag("slow")
     void strangersReachNobody() throws Exception {
         SSLContext tls = Certificates.selfSigned(directory, "mesh");
         SSLContext other = Certificates.selfSigned(directory, "stranger");

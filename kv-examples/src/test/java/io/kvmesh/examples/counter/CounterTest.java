@@ -11,6 +11,7 @@ import io.kvmesh.testkit.SimThread;
 import io.kvmesh.testkit.junit.KvCluster;
 import io.kvmesh.testkit.junit.KvSim;
 import java.time.Duration;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** {@code merge} loses no visit, whatever happens to the members. */
@@ -22,6 +23,7 @@ class CounterTest {
 
     // docs: kvsim
     @KvSim(members = 3, seeds = 10)
+    @Tag("slow")
     void noVisitIsLostWhileMembersAreCutOffAndKilled(SimCluster cluster) {
         for (SimMember member : cluster.members()) {
             member.run("visitor", () -> visit(member));
@@ -67,6 +69,7 @@ class CounterTest {
     // docs: kvcluster
     @Test
     @KvCluster(members = 3)
+    @Tag("slow")
     void visitsAreCountedByRealMembersToo(RealCluster cluster) {
         KvMap<String, Long> here = cluster.member(0).store().map("visits", String.class, Long.class);
         KvMap<String, Long> there = cluster.member(1).store().map("visits", String.class, Long.class);

@@ -14,6 +14,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.function.Consumer;
+import org.junit.jupiter.api.Tag;
 
 /** Each program is right when three members use it at once and one of them is killed meanwhile. */
 class ProgramsTest {
@@ -32,6 +33,7 @@ class ProgramsTest {
     }
 
     @KvSim(members = 3, seeds = 10)
+    @Tag("slow")
     void everyLoginIsCounted(SimCluster cluster) {
         Set<Integer> numbers = new HashSet<>();
         atOnce(cluster, member -> {
@@ -111,6 +113,7 @@ class ProgramsTest {
     }
 
     @KvSim(members = 3, seeds = 10)
+    @Tag("slow")
     void everyJobIsDoneAndNoneTwice(SimCluster cluster) {
         JobQueue queue = new JobQueue(cluster.member(0).store());
         for (int i = 0; i < CALLS; i++) {

@@ -34,6 +34,7 @@ class SimulateTest {
     }
 
     @Test
+    @Tag("slow")
     void theSameSeedIsTheSameRun() {
         try (ErrorLog errorLog = ErrorLog.install()) {
             SeedResult first = SeedRun.run(Scenario.EVERYTHING, 17, null, errorLog);
@@ -99,6 +100,7 @@ class SimulateTest {
     }
 
     @Test
+    @Tag("slow")
     void theShrinkerEndsAfterItsAttempts() {
         Shrinker shrinker = new Shrinker(kept -> false);
         Set<Integer> all = new TreeSet<>();

@@ -219,6 +219,7 @@ class LinearizabilitySearchTest {
 
     @ParameterizedTest
     @CsvSource({"0, false", "10, false", "0, true", "20, true"})
+    @Tag("slow")
     void whatAnAtomicEntryDidIsLinearizable(int unknownPercent, boolean conditional) {
         for (int seed = 0; seed < 300; seed++) {
             RandomCalls random = new RandomCalls(seed, unknownPercent, conditional);

@@ -13,6 +13,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.Nested;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtensionConfigurationException;
 import org.junit.platform.testkit.engine.EngineTestKit;
@@ -31,6 +32,7 @@ class KvClusterTest {
 
     @Test
     @KvCluster(members = 3, settings = Small.class)
+    @Tag("slow")
     void membersShareAMapStopAndStartAgain(RealCluster cluster) {
         set(cluster.member(0), "k", "v");
         assertThat(get(cluster.member(2), "k")).isEqualTo("v");

@@ -63,6 +63,7 @@ class MutantsTest {
     }
 
     @Test
+    @Tag("slow")
     void aBugWhoseNamedTestPassesSurvives(@TempDir Path root) throws Exception {
         copy("kv-tests/src/test/java/io/kvmesh/testkit/mutants/MutantFileTest.java", root);
         plantHarmless(root, "", "test: MutantFileTest#theGeneralCampaignIsTheDefault");

@@ -18,6 +18,7 @@ class RingProgramTest {
     private final ByteArrayOutputStream err = new ByteArrayOutputStream();
 
     @Test
+    @Tag("slow")
     void endsWithHowEvenTheRingIsAndHowMuchMoved() {
         assertThat(run("--members", "24")).isZero();
         Matcher result = Pattern.compile("RESULT members=24 max_over_fair=(\\S+) moved_over_minimum=(\\S+)"

@@ -120,6 +120,7 @@ class WorkloadRunTest {
         "INVENTS_A_VALUE, READMISSING, has a value",
         "FAILS, FILLRANDOM, the disk is full",
     })
+    @Tag("slow")
     void aWrongAnswerEndsTheRun(FaultyEngine.Fault fault, Workload workload, String message) {
         assertThatThrownBy(() -> run(filled(fault), settings(workload, "data", 2)))
                 .hasMessageContaining(message);
