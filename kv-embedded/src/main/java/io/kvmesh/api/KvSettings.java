@@ -579,7 +579,11 @@ public abstract class KvSettings<B extends KvSettings<B>> {
         return self();
     }
 
-    /** Allows objects of these classes (records, plain classes, enums) as values or parts of values. */
+    /**
+     * Allows objects of these classes (records, plain classes, enums) as values or parts of values. They are stored by
+     * their fields, without the transient ones. An object whose class has hooks of Java serialization, such as
+     * {@code writeObject}, is refused when it is written, unless a decoded copy proves to be whole.
+     */
     public B register(Class<?>... types) {
         for (Class<?> type : types) {
             registeredTypes.add(Objects.requireNonNull(type, "type"));
@@ -590,7 +594,8 @@ public abstract class KvSettings<B extends KvSettings<B>> {
     /**
      * Allows objects of a class that was renamed or moved: as {@link #register(Class[])}, and values and maps that name
      * it as before are read as well. All members must know the new name before one of them writes it. Names of
-     * components that change are told by {@link FormerNames}.
+     * components that change are told by {@link FormerNames}. An interface or abstract class can be given its former
+     * name, too, for the maps and arrays that are declared with it.
      *
      * @param formerName with its package, as in {@code "com.example.Customer"}, and {@code $} before the name of a
      *     nested class

@@ -1,7 +1,10 @@
 package io.kvmesh.api;
 
+import java.lang.reflect.GenericArrayType;
 import java.lang.reflect.ParameterizedType;
 import java.lang.reflect.Type;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A type with its type arguments, which no class literal can name. Made as an anonymous class:
@@ -11,7 +14,9 @@ import java.lang.reflect.Type;
  * }</pre>
  *
  * <p>Immutable. With it a map refuses to open if a type inside is not registered, and numbers are read as what the type
- * says, also if they were written as smaller ones.
+ * says, also if they were written as smaller ones. The members agree on the type arguments, too: opening the map with
+ * others throws {@link MapSpecMismatchException}, unless they widen a number in a collection. A raw class, a wildcard
+ * without a bound and a type variable are not checked.
  */
 public abstract class TypeRef<T> {
     private final Type type;
@@ -20,7 +25,7 @@ public abstract class TypeRef<T> {
     protected TypeRef() {
         Type parent = getClass().getGenericSuperclass();
         type = parent instanceof ParameterizedType parameterized ? parameterized.getActualTypeArguments()[0] : parent;
-        if (!(type instanceof ParameterizedType) && (!(type instanceof Class<?>) || type == TypeRef.class)) {
+        if (erasure(type) == null || type == TypeRef.class) {
             throw new IllegalArgumentException(
                     "a TypeRef of " + type.getTypeName() + " must name a type, as in: new TypeRef<List<String>>() {}");
         }
@@ -33,7 +38,17 @@ public abstract class TypeRef<T> {
     /** The class without its type arguments. */
     @SuppressWarnings("unchecked") // this is the class of T
     public final Class<T> rawType() {
-        return (Class<T>) (type instanceof ParameterizedType parameterized ? parameterized.getRawType() : type);
+        return (Class<T>) Objects.requireNonNull(erasure(type));
+    }
+
+    /** Null for a type variable, and for an array of one. */
+    private static @Nullable Class<?> erasure(Type type) {
+        if (type instanceof GenericArrayType array) {
+            Class<?> component = erasure(array.getGenericComponentType());
+            return component == null ? null : component.arrayType();
+        }
+        Type raw = type instanceof ParameterizedType parameterized ? parameterized.getRawType() : type;
+        return raw instanceof Class<?> erased ? erased : null;
     }
 
     @Override

@@ -1,5 +1,7 @@
 package io.kvmesh.codec;
 
+import org.jspecify.annotations.Nullable;
+
 /**
  * A value cannot be written or read, and where inside it. Confined to one call: every enclosing object puts its step in
  * front of the path before passing it on.
@@ -9,6 +11,7 @@ final class CodecFault extends RuntimeException {
     private static final int PATH_CHARS_MAX = 400;
 
     private final StringBuilder path = new StringBuilder();
+    private @Nullable Class<?> typeWithoutCodec;
 
     CodecFault(String message) {
         super(message);
@@ -16,6 +19,25 @@ final class CodecFault extends RuntimeException {
 
     private CodecFault(String message, Throwable cause) {
         super(message, cause);
+    }
+
+    static CodecFault noCodec(Class<?> type) {
+        CodecFault fault = new CodecFault(type.getName() + " has no codec");
+        fault.typeWithoutCodec = type;
+        return fault;
+    }
+
+    /** Null if the fault is of another kind. */
+    @Nullable
+    Class<?> typeWithoutCodec() {
+        return typeWithoutCodec;
+    }
+
+    /** The same fault at the same place, with what to do about it. */
+    CodecFault withAdvice(String advice) {
+        CodecFault fault = new CodecFault(getMessage() + ": " + advice);
+        fault.path.append(path);
+        return fault;
     }
 
     /** The same fault, one step further out. */

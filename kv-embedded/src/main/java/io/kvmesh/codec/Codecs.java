@@ -1,10 +1,10 @@
 package io.kvmesh.codec;
 
 import io.kvmesh.api.CodecException;
-import io.kvmesh.codec.ObjectTypes.MissingTypes;
 import io.kvmesh.codec.ScalarForms.ScalarForm;
 import io.kvmesh.codec.ScalarForms.ScalarValueCodec;
 import java.lang.invoke.MethodType;
+import java.lang.reflect.Modifier;
 import java.lang.reflect.Type;
 import java.math.BigDecimal;
 import java.math.BigInteger;
@@ -12,9 +12,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.TreeSet;
 import java.util.UUID;
-import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -84,20 +82,34 @@ public final class Codecs {
         refuseMissing(generic);
         List<String> names =
                 types.namesOf(type).stream().map(ObjectValueCodec::nameOf).toList();
-        return new ObjectValueCodec<>(type, DeclaredType.of(generic), names, engines);
+        return new ObjectValueCodec<>(
+                type, DeclaredType.of(generic), new GenericValueType(generic, types), names, engines);
     }
 
     private void refuseMissing(Type type) {
-        Map<String, Class<?>> missing = MissingTypes.under(type, types);
-        if (missing.isEmpty()) {
-            return;
+        MissingTypes missing = MissingTypes.under(type, types);
+        if (!missing.isEmpty()) {
+            throw new CodecException("no codec for " + missing.places() + ": " + missing.advice());
         }
-        String places = missing.entrySet().stream()
-                .map(entry -> entry.getKey() + " (" + entry.getValue().getName() + ")")
-                .collect(Collectors.joining(", "));
-        TreeSet<Class<?>> distinct = new TreeSet<>((a, b) -> a.getName().compareTo(b.getName()));
-        distinct.addAll(missing.values());
-        throw new CodecException("no codec for " + places + ": " + TypeNames.advice(distinct));
+    }
+
+    /**
+     * Whether {@code equals} is known to compare all that is encoded: that of scalars other than arrays, of enums, and
+     * the generated one of records of these.
+     */
+    public static boolean isComparedByContent(Class<?> type) {
+        return isComparedByContent(type, new HashSet<>());
+    }
+
+    private static boolean isComparedByContent(Class<?> type, Set<Class<?>> visited) {
+        if (!type.isRecord()) {
+            return type.isEnum() || (BuiltIns.isScalar(type) && !type.isArray());
+        }
+        // The compiler marks the method that it generates as final, which is the only sign of it.
+        return !visited.add(type)
+                || (Modifier.isFinal(ObjectTypes.equalsOf(type).getModifiers())
+                        && Stream.of(type.getRecordComponents())
+                                .allMatch(part -> isComparedByContent(part.getType(), visited)));
     }
 
     /** Whether no decoded value of a type can be changed: texts, numbers, times, enums, and records of these. */

@@ -140,19 +140,20 @@ final class Containers {
             } else {
                 refuseHiddenOrder(collection);
             }
+            DeclaredType element = graph.declared().argument(0);
             Object[] elements = collection.toArray();
             out.writeVarInt(elements.length, true);
             int start = out.position();
             int[] ends = new int[elements.length];
             for (int i = 0; i < elements.length; i++) {
                 try {
-                    graph.write(kryo, out, elements[i]);
+                    graph.writeElement(kryo, out, elements[i], element);
                 } catch (RuntimeException e) {
                     throw CodecFault.within("[" + i + "]", e);
                 }
                 ends[i] = out.position();
             }
-            if (isUnordered(collection.getClass())) {
+            if (graph.sorts(collection.getClass())) {
                 sort(out.getBuffer(), start, ends);
             }
         }
@@ -171,10 +172,6 @@ final class Containers {
                 }
             }
             return factory.from(elements, order);
-        }
-
-        private static boolean isUnordered(Class<?> type) {
-            return type == HashSet.class || type.getName().startsWith("java.util.ImmutableCollections$Set");
         }
     }
 
@@ -202,20 +199,21 @@ final class Containers {
             } else {
                 refuseHiddenOrder(map.keySet());
             }
+            DeclaredType declared = graph.declared();
             Map.Entry<?, ?>[] entries = map.entrySet().toArray(new Map.Entry<?, ?>[0]);
             out.writeVarInt(entries.length, true);
             int start = out.position();
             int[] ends = new int[entries.length];
             for (int i = 0; i < entries.length; i++) {
                 try {
-                    graph.write(kryo, out, entries[i].getKey());
-                    graph.write(kryo, out, entries[i].getValue());
+                    graph.writeElement(kryo, out, entries[i].getKey(), declared.argument(0));
+                    graph.writeElement(kryo, out, entries[i].getValue(), declared.argument(1));
                 } catch (RuntimeException e) {
                     throw CodecFault.within("[" + i + "]", e);
                 }
                 ends[i] = out.position();
             }
-            if (isUnordered(map.getClass())) {
+            if (graph.sorts(map.getClass())) {
                 sort(out.getBuffer(), start, ends);
             }
         }
@@ -237,12 +235,6 @@ final class Containers {
             }
             return finisher.apply(map);
         }
-
-        private static boolean isUnordered(Class<?> type) {
-            return type == HashMap.class
-                    || type == ConcurrentHashMap.class
-                    || type.getName().startsWith("java.util.ImmutableCollections$Map");
-        }
     }
 
     /** An optional: its content, or null. Not safe for several threads. */
@@ -255,7 +247,8 @@ final class Containers {
 
         @Override
         public void write(Kryo kryo, Output out, Optional<?> optional) {
-            graph.write(kryo, out, optional.orElse(null));
+            graph.writeElement(
+                    kryo, out, optional.orElse(null), graph.declared().argument(0));
         }
 
         @Override
@@ -277,11 +270,12 @@ final class Containers {
 
         @Override
         public void write(Kryo kryo, Output out, Object[] array) {
+            DeclaredType element = graph.declared().argument(0);
             resolver.writeElementClass(out, array.getClass().getComponentType());
             out.writeVarInt(array.length, true);
             for (int i = 0; i < array.length; i++) {
                 try {
-                    graph.write(kryo, out, array[i]);
+                    graph.writeElement(kryo, out, array[i], element);
                 } catch (RuntimeException e) {
                     throw CodecFault.within("[" + i + "]", e);
                 }
@@ -342,6 +336,21 @@ final class Containers {
             }
             return set;
         }
+    }
+
+    /** Whether the order of the elements of such a collection or map is a matter of chance. */
+    static boolean isUnordered(Class<?> type) {
+        return type == HashSet.class
+                || type == HashMap.class
+                || type == ConcurrentHashMap.class
+                || type.getName().startsWith("java.util.ImmutableCollections$Set")
+                || type.getName().startsWith("java.util.ImmutableCollections$Map");
+    }
+
+    /** Whether this is the class as which {@code Set.of} or {@code Map.of} is read. */
+    static boolean isCopyOfUnordered(Class<?> type) {
+        return type.getName().equals("java.util.Collections$UnmodifiableSet")
+                || type.getName().equals("java.util.Collections$UnmodifiableMap");
     }
 
     /**

@@ -61,21 +61,37 @@ record DeclaredType(Class<?> type, List<DeclaredType> arguments) {
         return widened;
     }
 
-    private static @Nullable Object widen(Object stored, Class<?> wanted) {
-        int rank = integralRank(stored.getClass());
-        if (rank > 0) {
-            long number = ((Number) stored).longValue();
-            if (integralRank(wanted) > rank) {
-                return wanted == Long.class ? number : wanted == Integer.class ? (Object) (int) number : (short) number;
-            }
-            if (wanted == Double.class && rank <= integralRank(Integer.class)) {
-                return (double) number;
-            }
-            if (wanted == Float.class && rank <= integralRank(Short.class)) {
-                return (float) number;
-            }
+    /** Whether {@link #convert} takes this object. */
+    boolean accepts(Object value) {
+        return type.isInstance(value) || widens(value.getClass(), type);
+    }
+
+    /** Whether each number of one boxed class is a number of the other one. */
+    static boolean widens(Class<?> from, Class<?> to) {
+        int rank = integralRank(from);
+        if (rank == 0) {
+            return from == Float.class && to == Double.class;
         }
-        return stored instanceof Float number && wanted == Double.class ? (Object) number.doubleValue() : null;
+        return integralRank(to) > rank
+                || (to == Double.class && rank <= integralRank(Integer.class))
+                || (to == Float.class && rank <= integralRank(Short.class));
+    }
+
+    private static @Nullable Object widen(Object stored, Class<?> wanted) {
+        if (!widens(stored.getClass(), wanted)) {
+            return null;
+        }
+        Number number = (Number) stored;
+        if (wanted == Double.class) {
+            return number.doubleValue();
+        }
+        if (wanted == Float.class) {
+            return number.floatValue();
+        }
+        if (wanted == Long.class) {
+            return number.longValue();
+        }
+        return wanted == Integer.class ? (Object) number.intValue() : (Object) number.shortValue();
     }
 
     private static int integralRank(Class<?> type) {

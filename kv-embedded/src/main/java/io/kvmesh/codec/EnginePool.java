@@ -17,10 +17,19 @@ final class EnginePool {
         this.types = types;
     }
 
-    byte[] encode(Object value) {
+    byte[] encode(Object value, DeclaredType declared) {
         KryoEngine engine = take();
         try {
-            return engine.encode(value);
+            return engine.encode(value, declared);
+        } finally {
+            giveBack(engine);
+        }
+    }
+
+    byte[] encodeForComparison(Object value, DeclaredType declared) {
+        KryoEngine engine = take();
+        try {
+            return engine.encodeForComparison(value, declared);
         } finally {
             giveBack(engine);
         }

@@ -5,6 +5,7 @@ import com.esotericsoftware.kryo.kryo5.io.Input;
 import com.esotericsoftware.kryo.kryo5.io.Output;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Comparator;
 import java.util.IdentityHashMap;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -15,6 +16,15 @@ final class Graph {
     static final int DEPTH_MAX = 100;
 
     static final int LAYOUTS_MAX = 10_000;
+
+    /** Why a value is written or read. */
+    enum Purpose {
+        STORAGE,
+        /** For a {@link RoundTripCheck}: elements are not sorted, so objects are read in the order of their writing. */
+        CHECK,
+        /** See {@link ValueCodec#encodeForComparison}. */
+        COMPARISON
+    }
 
     /** A layout as it was stored, bound to the class as it is today; both null if that type is not registered. */
     private record Stored(
@@ -39,24 +49,108 @@ final class Graph {
     private @Nullable ReadPlan plan;
     private DeclaredType declared = DeclaredType.ANY;
     private int depth;
+    private Purpose purpose = Purpose.STORAGE;
+    private final List<Object> toCheck = new ArrayList<>();
+    private boolean needsCheck;
+    /** How many of the enclosing objects have a hook that is not called. */
+    private int hookDepth;
+
+    private boolean hasSorted;
 
     Graph(ObjectTypes types) {
         this.types = types;
     }
 
-    void start() {
+    void start(Purpose newPurpose) {
         written.clear();
         writtenIndexes.clear();
         stored.clear();
+        toCheck.clear();
         plan = null;
         depth = 0;
+        purpose = newPurpose;
+        needsCheck = false;
+        hookDepth = 0;
+        hasSorted = false;
     }
 
-    /** Type code and body of an object. */
-    void write(Kryo kryo, Output out, @Nullable Object value) {
+    /**
+     * Starts the same value again, with its layouts in the order of their type numbers. Returns false if that is not
+     * needed: only a collection without an order makes it a matter of chance which type is met first.
+     */
+    boolean restartWithSortedLayouts() {
+        if (!hasSorted || written.size() < 2) {
+            return false;
+        }
+        written.sort(Comparator.comparingInt(ObjectType::id));
+        for (int i = 0; i < written.size(); i++) {
+            writtenIndexes.put(written.get(i), i);
+        }
+        return true;
+    }
+
+    /** Whether the elements of a collection or map of this class are written in the order of their bytes. */
+    boolean sorts(Class<?> container) {
+        boolean sorts = switch (purpose) {
+            case STORAGE -> Containers.isUnordered(container);
+            case CHECK -> false;
+            case COMPARISON -> Containers.isUnordered(container) || Containers.isCopyOfUnordered(container);
+        };
+        hasSorted |= sorts;
+        return sorts;
+    }
+
+    /** Before the fields of a record or class are written or read. */
+    void beginObject(ObjectType type) {
+        if (type.hooks().hasUncalledHook()) {
+            hookDepth++;
+        }
+    }
+
+    /** After its fields were written or read. */
+    void endObject(ObjectType type, Object object) {
+        if (hookDepth > 0 || !type.hooks().isEmpty()) {
+            needsCheck = true;
+            if (purpose == Purpose.CHECK) {
+                toCheck.add(object);
+            }
+        }
+        if (type.hooks().hasUncalledHook()) {
+            hookDepth--;
+        }
+    }
+
+    /** Whether the value has an object with serialization hooks. */
+    boolean needsCheck() {
+        return needsCheck;
+    }
+
+    /** The objects with hooks and those inside them, each after its fields. */
+    List<Object> takeObjectsToCheck() {
+        List<Object> taken = List.copyOf(toCheck);
+        toCheck.clear();
+        return taken;
+    }
+
+    /**
+     * Type code and body of an object.
+     *
+     * @param newDeclared how the place is declared that holds it
+     */
+    void write(Kryo kryo, Output out, @Nullable Object value, DeclaredType newDeclared) {
         descend();
+        declared = newDeclared;
         kryo.writeClassAndObject(out, value);
         depth--;
+    }
+
+    /** An element of what is being written. An unchecked cast can put one there that no reader would accept. */
+    void writeElement(Kryo kryo, Output out, @Nullable Object value, DeclaredType element) {
+        if (value != null && !element.accepts(value)) {
+            throw new CodecFault("is a " + value.getClass().getName() + ", but is declared as "
+                    + element.type().getName());
+        }
+        write(kryo, out, value, element);
     }
 
     /**
@@ -79,7 +173,7 @@ final class Graph {
         return element.convert(read(kryo, in, element));
     }
 
-    /** How the place of the object is declared that is being read. To be asked before any of its elements is read. */
+    /** How the place of the object is declared that is being written or read. To be asked before its elements. */
     DeclaredType declared() {
         return declared;
     }

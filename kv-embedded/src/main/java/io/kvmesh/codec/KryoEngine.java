@@ -5,6 +5,8 @@ import com.esotericsoftware.kryo.kryo5.io.Input;
 import com.esotericsoftware.kryo.kryo5.io.KryoBufferOverflowException;
 import com.esotericsoftware.kryo.kryo5.io.Output;
 import com.esotericsoftware.kryo.kryo5.objenesis.strategy.StdInstantiatorStrategy;
+import io.kvmesh.codec.Graph.Purpose;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -26,12 +28,14 @@ final class KryoEngine {
     private static final byte[] NO_BYTES = {};
     private static final int KEPT_BUFFER_BYTES_MAX = 1024 * 1024;
 
+    private final ObjectTypes types;
     private final Graph graph;
     private final Kryo kryo;
     private final Output body = new BoundedOutput();
     private final Input in = new Input();
 
     KryoEngine(ObjectTypes types) {
+        this.types = types;
         graph = new Graph(types);
         TypeResolver resolver = new TypeResolver(types, graph);
         kryo = new Kryo(resolver, null);
@@ -40,10 +44,43 @@ final class KryoEngine {
         resolver.registerAll(kryo);
     }
 
-    byte[] encode(Object value) {
-        graph.start();
+    /** Refuses a value that would not come back whole. */
+    byte[] encode(Object value, DeclaredType declared) {
+        graph.start(Purpose.STORAGE);
+        byte[] encoded;
+        try {
+            encoded = write(value, declared);
+        } catch (CodecFault e) {
+            Class<?> missing = e.typeWithoutCodec();
+            throw missing == null
+                    ? e
+                    : e.withAdvice(MissingTypes.in(value, missing, types).advice());
+        }
+        if (graph.needsCheck()) {
+            checkRoundTrip(value, declared);
+        }
+        return encoded;
+    }
+
+    /** See {@link ValueCodec#encodeForComparison}. */
+    byte[] encodeForComparison(Object value, DeclaredType declared) {
+        graph.start(Purpose.COMPARISON);
+        byte[] encoded = write(value, declared);
+        return graph.restartWithSortedLayouts() ? write(value, declared) : encoded;
+    }
+
+    private void checkRoundTrip(Object value, DeclaredType declared) {
+        graph.start(Purpose.CHECK);
+        byte[] unsorted = write(value, declared);
+        List<Object> originals = graph.takeObjectsToCheck();
+        graph.start(Purpose.CHECK);
+        read(unsorted, ValueHead.BYTES, unsorted.length - ValueHead.BYTES, declared);
+        RoundTripCheck.requireWhole(originals, graph.takeObjectsToCheck(), types);
+    }
+
+    private byte[] write(Object value, DeclaredType declared) {
         body.reset();
-        graph.write(kryo, body, value);
+        graph.write(kryo, body, value, declared);
         ByteWriter head = new ByteWriter(INITIAL_BYTES);
         head.putByte(ObjectValueCodec.CODE).putByte(ObjectValueCodec.VERSION);
         graph.writeLayouts(head);
@@ -64,7 +101,11 @@ final class KryoEngine {
         if (length > VALUE_BYTES_MAX) {
             throw new CodecFault("the encoded value has " + length + " bytes, the limit is " + VALUE_BYTES_MAX);
         }
-        graph.start();
+        graph.start(Purpose.STORAGE);
+        return read(bytes, offset, length, declared);
+    }
+
+    private @Nullable Object read(byte[] bytes, int offset, int length, DeclaredType declared) {
         ByteReader head = new ByteReader(bytes, offset, length);
         graph.readLayouts(head);
         in.setBuffer(bytes, head.position(), head.remaining());

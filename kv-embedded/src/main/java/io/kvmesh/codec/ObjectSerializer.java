@@ -28,19 +28,22 @@ final class ObjectSerializer extends Serializer<Object> {
 
     @Override
     public void write(Kryo kryo, Output out, Object object) {
+        graph.beginObject(type);
         for (int i = 0; i < fields.size(); i++) {
             ObjectField field = fields.get(i);
             try {
-                writeField(kryo, out, field.kind(), Handles.get(field.getter(), object));
+                writeField(kryo, out, field, Handles.get(field.getter(), object));
             } catch (RuntimeException e) {
                 throw CodecFault.within("." + field.name(), e);
             }
         }
+        graph.endObject(type, object);
     }
 
     @Override
     public Object read(Kryo kryo, Input in, Class<?> ignored) {
         ReadPlan plan = graph.takePlan();
+        graph.beginObject(type);
         @Nullable Object[] values = new Object[fields.size()];
         for (int i = 0; i < plan.size(); i++) {
             int target = plan.target(i);
@@ -56,16 +59,18 @@ final class ObjectSerializer extends Serializer<Object> {
                 throw CodecFault.within("." + field.name(), e);
             }
         }
-        return type.isRecord() ? newRecord(plan, values) : newObject(kryo, plan, values);
+        Object object = type.isRecord() ? newRecord(plan, values) : newObject(kryo, plan, values);
+        graph.endObject(type, object);
+        return object;
     }
 
-    private void writeField(Kryo kryo, Output out, FieldKind kind, @Nullable Object value) {
+    private void writeField(Kryo kryo, Output out, ObjectField field, @Nullable Object value) {
         if (value == null) {
             // Only texts and objects can be null; a size of zero says so.
             out.writeVarInt(0, true);
             return;
         }
-        switch (kind) {
+        switch (field.kind()) {
             case BOOLEAN -> out.writeBoolean((boolean) value);
             case BYTE -> out.writeByte((byte) value);
             case SHORT -> out.writeVarInt((short) value, false);
@@ -77,7 +82,7 @@ final class ObjectSerializer extends Serializer<Object> {
             case STRING -> writeString(out, (String) value);
             case OBJECT -> {
                 int start = Sizes.begin(out);
-                graph.write(kryo, out, value);
+                graph.write(kryo, out, value, field.declared());
                 Sizes.end(out, start);
             }
         }
@@ -190,7 +195,7 @@ final class ObjectSerializer extends Serializer<Object> {
                 Handles.set(setter, object, values[i]);
             }
         }
-        return object;
+        return type.finish(object);
     }
 
     private String absentFields(ReadPlan plan) {

@@ -14,6 +14,7 @@ import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -35,6 +36,7 @@ final class ObjectType {
     private final Map<String, Object> constants = new HashMap<>();
     private final @Nullable RecordShape record;
     private final @Nullable MethodHandle constructor;
+    private final SerializationHooks hooks;
     private final byte[] layout;
     private final ReadPlan plan;
 
@@ -44,6 +46,7 @@ final class ObjectType {
         this.record = null;
         this.constructor = null;
         this.fields = List.of();
+        this.hooks = new SerializationHooks(Object.class);
         this.layout = new byte[] {(byte) form, 0};
         this.plan = planFor(new ByteReader(layout));
     }
@@ -67,6 +70,7 @@ final class ObjectType {
         } else {
             this.fields = record != null ? componentsOf(record) : fieldsOf(type);
         }
+        this.hooks = new SerializationHooks(type);
         this.layout = encodeLayout();
         this.plan = planFor(new ByteReader(layout));
     }
@@ -85,6 +89,10 @@ final class ObjectType {
 
     List<ObjectField> fields() {
         return fields;
+    }
+
+    SerializationHooks hooks() {
+        return hooks;
     }
 
     boolean isEnum() {
@@ -132,6 +140,46 @@ final class ObjectType {
         } catch (Throwable e) {
             throw Handles.unchecked(e);
         }
+    }
+
+    /** What a reader gets for an object whose stored fields are set: the result of {@code readResolve}, if it fits. */
+    Object finish(Object object) {
+        Object resolved = resolved(object);
+        return resolved == null ? object : resolved;
+    }
+
+    /**
+     * The result of {@code readResolve}, such as a singleton. Null if there is none, or if it has another class or
+     * other fields than were stored: the method may undo what a {@code writeObject} did, which is never called here.
+     */
+    @Nullable
+    Object resolved(Object object) {
+        if (!hooks.hasReadResolve()) {
+            return null;
+        }
+        @Nullable Object[] stored = new Object[fields.size()];
+        for (int i = 0; i < stored.length; i++) {
+            stored[i] = Handles.get(fields.get(i).getter(), object);
+        }
+        Object resolved = hooks.readResolve(object);
+        if (resolved != null && resolved.getClass() == type && hasFields(resolved, stored)) {
+            return resolved;
+        }
+        for (int i = 0; i < stored.length; i++) {
+            Handles.set(Objects.requireNonNull(fields.get(i).setter()), object, stored[i]);
+        }
+        return null;
+    }
+
+    private boolean hasFields(Object object, @Nullable Object[] values) {
+        DeepEquality equality = new DeepEquality();
+        for (int i = 0; i < values.length; i++) {
+            Object actual = Handles.get(fields.get(i).getter(), object);
+            if (!Objects.equals(values[i], actual) && !equality.same(values[i], actual)) {
+                return false;
+            }
+        }
+        return true;
     }
 
     /** How the fields of a stored layout map to the fields of this class. */

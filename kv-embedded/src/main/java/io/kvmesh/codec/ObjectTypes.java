@@ -1,18 +1,14 @@
 package io.kvmesh.codec;
 
 import io.kvmesh.api.CodecException;
-import java.lang.reflect.GenericArrayType;
+import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
-import java.lang.reflect.ParameterizedType;
-import java.lang.reflect.Type;
-import java.lang.reflect.WildcardType;
 import java.time.DayOfWeek;
 import java.time.Month;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collection;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
@@ -48,9 +44,9 @@ final class ObjectTypes {
         this.formerNames = Map.copyOf(formerNames);
         registered.forEach(this::add);
         KNOWN_ENUMS.forEach(this::add);
-        this.formerNames.forEach(this::addFormer);
         byClass.keySet().forEach(this::addAncestors);
         BuiltIns.withoutObjects().forEach(this::addOfElements);
+        this.formerNames.forEach(this::addFormer);
     }
 
     @Nullable
@@ -74,13 +70,19 @@ final class ObjectTypes {
 
     /** Under which names a type may have been stored: its own first. */
     List<String> namesOf(Class<?> type) {
+        Class<?> component = type.getComponentType();
+        if (component != null && !component.isPrimitive()) {
+            return namesOf(component).stream()
+                    .map(name -> component.isArray() ? "[" + name : "[L" + name + ";")
+                    .toList();
+        }
         List<String> names = new ArrayList<>(List.of(type.getName()));
         names.addAll(formerNames.getOrDefault(type, List.of()));
         return names;
     }
 
     private void addFormer(Class<?> type, List<String> names) {
-        ObjectType present = byClass.get(type);
+        ObjectType present = byClass.getOrDefault(type, ofElements.get(type));
         for (String name : names) {
             int id = ObjectType.idOf(name);
             ObjectType other = byId.get(id);
@@ -134,6 +136,10 @@ final class ObjectTypes {
                 return;
             }
         }
+        if (isAbstract(type) && formerNames.containsKey(type)) {
+            // Maps and arrays are declared with such a type, so its former name is needed to read them.
+            return;
+        }
         refuseUnfit(type);
         ObjectType added = new ObjectType(type);
         ObjectType other = byId.putIfAbsent(added.id(), added);
@@ -147,7 +153,7 @@ final class ObjectTypes {
         String why = null;
         if (type.isPrimitive() || type.isArray() || type == Object.class) {
             why = "only records, classes and enums can be registered";
-        } else if (type.isInterface() || (Modifier.isAbstract(type.getModifiers()) && !type.isEnum())) {
+        } else if (isAbstract(type)) {
             why = "it has no objects of its own; register the classes that implement it";
         } else if (type.isAnonymousClass() || type.isHidden() || type.isSynthetic()) {
             why = "the name of an anonymous class or lambda changes with every build; give it a name";
@@ -163,6 +169,10 @@ final class ObjectTypes {
         if (why != null) {
             throw new CodecException("cannot register " + type.getName() + ": " + why);
         }
+    }
+
+    private static boolean isAbstract(Class<?> type) {
+        return Modifier.isAbstract(type.getModifiers()) && !type.isEnum() && !type.isArray() && !type.isPrimitive();
     }
 
     /** The class of the Java library that a type extends, if that has fields: these may be transient. */
@@ -184,6 +194,18 @@ final class ObjectTypes {
         return type.getName().startsWith("java.") || type.getName().startsWith("javax.");
     }
 
+    static boolean overridesEquals(Class<?> type) {
+        return equalsOf(type).getDeclaringClass() != Object.class;
+    }
+
+    static Method equalsOf(Class<?> type) {
+        try {
+            return type.getMethod("equals", Object.class);
+        } catch (NoSuchMethodException e) {
+            throw new IllegalArgumentException(type + " has no objects", e);
+        }
+    }
+
     private static CodecException collision(Class<?> type, Class<?> other) {
         if (type.getName().equals(other.getName())) {
             return new CodecException("cannot register " + type.getName()
@@ -191,67 +213,5 @@ final class ObjectTypes {
         }
         return new CodecException("cannot register both " + type.getName() + " and " + other.getName()
                 + ": the hashes of their names collide; rename one of them");
-    }
-
-    /**
-     * Finds the types that values of a type will hold, by the declarations of their fields, and that nobody registered.
-     * Confined to one call. What no declaration tells, such as the content of a field of type Object, is found when
-     * such a value is written.
-     */
-    static final class MissingTypes {
-        private final ObjectTypes registered;
-        private final Set<Class<?>> visited = new HashSet<>();
-        private final Map<String, Class<?>> missing = new TreeMap<>();
-
-        private MissingTypes(ObjectTypes registered) {
-            this.registered = registered;
-        }
-
-        /** The missing types by the path to the field that needs each. */
-        static Map<String, Class<?>> under(Type root, ObjectTypes registered) {
-            MissingTypes search = new MissingTypes(registered);
-            search.visit(root, root instanceof Class<?> type ? TypeNames.inSource(type) : root.getTypeName());
-            return search.missing;
-        }
-
-        private void visit(Type type, String path) {
-            if (type instanceof Class<?> raw) {
-                visitClass(raw, path);
-            } else if (type instanceof ParameterizedType parameterized) {
-                visit(parameterized.getRawType(), path);
-                for (Type argument : parameterized.getActualTypeArguments()) {
-                    visit(argument, path);
-                }
-            } else if (type instanceof GenericArrayType array) {
-                visit(array.getGenericComponentType(), path);
-            } else if (type instanceof WildcardType wildcard) {
-                for (Type bound : wildcard.getUpperBounds()) {
-                    visit(bound, path);
-                }
-            }
-        }
-
-        private void visitClass(Class<?> type, String path) {
-            if (type.isArray()) {
-                visitClass(type.getComponentType(), path);
-                return;
-            }
-            if (BuiltIns.supports(type) || BuiltIns.isOpen(type) || !visited.add(type)) {
-                return;
-            }
-            ObjectType known = registered.of(type);
-            if (known != null) {
-                for (ObjectField field : known.fields()) {
-                    visit(field.generic(), path + "." + field.name());
-                }
-            } else if (!registered.hasSubtypeOf(type)) {
-                missing.put(path, type);
-            }
-            for (ObjectType candidate : registered.all()) {
-                if (candidate.type() != type && type.isAssignableFrom(candidate.type())) {
-                    visitClass(candidate.type(), TypeNames.inSource(candidate.type()));
-                }
-            }
-        }
     }
 }

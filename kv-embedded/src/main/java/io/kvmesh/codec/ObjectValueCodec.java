@@ -2,6 +2,8 @@ package io.kvmesh.codec;
 
 import io.kvmesh.api.CodecException;
 import java.util.List;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /** The value codec of registered types and of collections. Immutable, safe for any number of threads. */
 final class ObjectValueCodec<V> implements ValueCodec<V> {
@@ -12,6 +14,7 @@ final class ObjectValueCodec<V> implements ValueCodec<V> {
 
     private final Class<V> type;
     private final DeclaredType declared;
+    private final GenericValueType generic;
     private final List<String> names;
     private final EnginePool engines;
 
@@ -21,9 +24,11 @@ final class ObjectValueCodec<V> implements ValueCodec<V> {
      * @param declared the same with what it holds
      * @param names see {@link #names}
      */
-    ObjectValueCodec(Class<V> type, DeclaredType declared, List<String> names, EnginePool engines) {
+    ObjectValueCodec(
+            Class<V> type, DeclaredType declared, GenericValueType generic, List<String> names, EnginePool engines) {
         this.type = type;
         this.declared = declared;
+        this.generic = generic;
         this.names = names;
         this.engines = engines;
     }
@@ -44,12 +49,31 @@ final class ObjectValueCodec<V> implements ValueCodec<V> {
     }
 
     @Override
+    public @Nullable TypeSignature join(TypeSignature agreed) {
+        return generic.join(agreed);
+    }
+
+    @Override
+    public boolean conflictsWith(TypeSignature agreed) {
+        return generic.conflictsWith(agreed);
+    }
+
+    @Override
     public byte[] encode(V value) {
+        return encode(value, () -> engines.encode(value, declared));
+    }
+
+    @Override
+    public byte[] encodeForComparison(V value) {
+        return encode(value, () -> engines.encodeForComparison(value, declared));
+    }
+
+    private byte[] encode(V value, Supplier<byte[]> encoding) {
         if (!type.isInstance(value)) {
             throw new CodecException("the value is a " + value.getClass().getName() + ", not a " + type.getName());
         }
         try {
-            return engines.encode(value);
+            return encoding.get();
         } catch (RuntimeException | StackOverflowError e) {
             throw new CodecException("cannot encode a value: " + reason(e), e);
         }

@@ -425,7 +425,7 @@ public final class PlainValues {
         for (int i = 0; i < values.length; i++) {
             Handles.set(Objects.requireNonNull(type.fields().get(i).setter()), made, values[i]);
         }
-        return made;
+        return type.finish(made);
     }
 
     /** Numbers and booleans may come as texts, as they do in a path and as keys of an object. */

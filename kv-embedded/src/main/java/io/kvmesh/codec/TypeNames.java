@@ -1,10 +1,9 @@
 package io.kvmesh.codec;
 
 import java.util.Collection;
-import java.util.List;
 import java.util.stream.Collectors;
 
-/** How messages call types, and the advice they give. Stateless. */
+/** How messages call types. Stateless. */
 final class TypeNames {
     private TypeNames() {}
 
@@ -23,18 +22,6 @@ final class TypeNames {
         return types.stream()
                 .map(type -> inSource(type) + ".class")
                 .collect(Collectors.joining(", ", "KvStore.builder().register(", ")"));
-    }
-
-    /** What to do about types without a codec. */
-    static String advice(Collection<Class<?>> types) {
-        List<Class<?>> own = types.stream()
-                .filter(type -> type.isEnum() || !ObjectTypes.isOfJavaLibrary(type))
-                .toList();
-        if (own.isEmpty()) {
-            return "this class of the Java library is not supported; copy what it holds into a record of yours, or into"
-                    + " one of the usual collections";
-        }
-        return "add " + registerCall(own);
     }
 
     static String closed(Class<?> type) {

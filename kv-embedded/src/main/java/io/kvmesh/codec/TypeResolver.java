@@ -10,11 +10,9 @@ import io.kvmesh.codec.Containers.ArraySerializer;
 import io.kvmesh.codec.Containers.EnumSetSerializer;
 import io.kvmesh.codec.ScalarForms.ScalarForm;
 import java.time.ZoneId;
-import java.util.Collection;
 import java.util.EnumSet;
 import java.util.HashMap;
 import java.util.IdentityHashMap;
-import java.util.List;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
@@ -161,16 +159,9 @@ final class TypeResolver extends DefaultClassResolver {
             found = byCode[hidden];
         }
         if (found == null) {
-            throw new CodecFault(type.getName() + " has no codec: " + adviceFor(written == null ? type : written));
+            throw CodecFault.noCodec(written == null ? type : written);
         }
         return found;
-    }
-
-    private static String adviceFor(Class<?> type) {
-        boolean collection = Collection.class.isAssignableFrom(type) || Map.class.isAssignableFrom(type);
-        return collection
-                ? "copy it into an ArrayList, HashSet, HashMap or another of the usual collections"
-                : TypeNames.advice(List.of(type));
     }
 
     /** A scalar inside an object graph: its size, then its form. Not safe for several threads. */

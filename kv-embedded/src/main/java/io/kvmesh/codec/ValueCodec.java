@@ -1,6 +1,7 @@
 package io.kvmesh.codec;
 
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Turns values into bytes: a codec number, its version, then the body. Immutable, safe for any number of threads. The
@@ -16,11 +17,34 @@ public interface ValueCodec<V> {
     }
 
     /**
+     * The generic type that the members agree on once this codec opens their map; null if it must not open the map.
+     * The codec's name leaves type arguments out, since it is a part of descriptors that are stored already.
+     */
+    default @Nullable TypeSignature join(TypeSignature agreed) {
+        return agreed;
+    }
+
+    /** Whether a map that is open with this codec must be given up. A number that was widened is no reason. */
+    default boolean conflictsWith(TypeSignature agreed) {
+        return false;
+    }
+
+    /**
      * The bytes of a value, in a new array.
      *
-     * @throws io.kvmesh.api.CodecException if a type inside the value has no codec; the message says how to register it
+     * @throws io.kvmesh.api.CodecException if the value would not come back whole; the message says what to do
      */
     byte[] encode(V value);
+
+    /**
+     * Bytes that are the same for a value and its decoded copies, whatever the order of their hash tables. They can be
+     * decoded, but are not meant to be stored.
+     *
+     * @throws io.kvmesh.api.CodecException if the value has no encoding
+     */
+    default byte[] encodeForComparison(V value) {
+        return encode(value);
+    }
 
     /**
      * The value of these bytes.

@@ -49,7 +49,7 @@ class EnginePoolTest {
                     start.await();
                     for (int round = 0; round < ROUNDS; round++) {
                         Object value = values.get((first + round) % values.size());
-                        byte[] bytes = pool.encode(value);
+                        byte[] bytes = pool.encode(value, DeclaredType.ANY);
                         assertThat(pool.decode(
                                         bytes, ValueHead.BYTES, bytes.length - ValueHead.BYTES, DeclaredType.ANY))
                                 .isEqualTo(value);
@@ -69,9 +69,9 @@ class EnginePoolTest {
     @Test
     void anEngineThatGrewForALargeValueIsNotKept() {
         EnginePool pool = new EnginePool(new ObjectTypes(List.of(), Map.of()));
-        pool.encode(List.of("small"));
+        pool.encode(List.of("small"), DeclaredType.ANY);
         assertThat(pool.idleEngines()).isEqualTo(1);
-        pool.encode(List.of(new byte[2 * 1024 * 1024]));
+        pool.encode(List.of(new byte[2 * 1024 * 1024]), DeclaredType.ANY);
         assertThat(pool.idleEngines()).isZero();
     }
 

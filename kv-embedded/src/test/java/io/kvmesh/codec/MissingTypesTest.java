@@ -1,0 +1,84 @@
+package io.kvmesh.codec;
+
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.kvmesh.api.CodecException;
+import java.util.ArrayList;
+import java.util.EnumSet;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
+import org.junit.jupiter.api.Test;
+
+/** One error names all classes that are missing, and advises only what the builder accepts. */
+class MissingTypesTest {
+    record Sku(String code) {}
+
+    record Price(long cents) {}
+
+    record Cart(Map<Sku, Price> lines) {}
+
+    record Order(Cart cart) {}
+
+    record Anything(Object content) {}
+
+    sealed interface Payment permits Cash {}
+
+    record Cash(Price amount) implements Payment {}
+
+    interface Session {}
+
+    sealed interface Partly permits Open {}
+
+    non-sealed interface Open extends Partly {}
+
+    abstract static class Base {}
+
+    @SuppressWarnings("ClassCanBeStatic") // It is refused for that.
+    class Inner {}
+
+    static final class OwnList extends ArrayList<String> {
+        private static final long serialVersionUID = 1L;
+    }
+
+    private final Codecs codecs = new Codecs(List.of(Anything.class));
+
+    @Test
+    void openingNamesWhatTheMissingClassesNeedInTurn() {
+        assertThatThrownBy(() -> codecs.valueCodec(Order.class))
+                .hasMessageEndingWith("register(MissingTypesTest.Cart.class, MissingTypesTest.Order.class,"
+                        + " MissingTypesTest.Price.class, MissingTypesTest.Sku.class)");
+        assertThatThrownBy(() -> codecs.valueCodec(Payment.class))
+                .hasMessageEndingWith("register(MissingTypesTest.Payment.class, MissingTypesTest.Price.class)");
+    }
+
+    @Test
+    void writingNamesAllMissingClassesOfTheValue() {
+        Anything value = new Anything(List.of(
+                new Sku[0], Map.of("paid", new Cash(new Price(1))), EnumSet.noneOf(TimeUnit.class), new AtomicLong()));
+        assertThatThrownBy(() -> codecs.valueCodec(Anything.class).encode(value))
+                .hasMessageContaining("AtomicLong: this class of the Java library is not supported")
+                .hasMessageEndingWith("register(MissingTypesTest.Cash.class, MissingTypesTest.Price.class,"
+                        + " MissingTypesTest.Sku.class, TimeUnit.class)");
+    }
+
+    @Test
+    void whatCannotBeRegisteredGetsOtherAdvice() {
+        Map<Class<?>, String> advice = Map.of(
+                Session.class, "register the classes that implement it",
+                Session[].class, "register the classes that implement it",
+                Partly.class, "register the classes that implement it",
+                Base.class, "register the classes that implement it",
+                Inner.class, "make the class static",
+                OwnList.class, "copy it into an ArrayList");
+        advice.forEach((type, text) -> assertThatThrownBy(() -> codecs.valueCodec(type))
+                .isInstanceOf(CodecException.class)
+                .hasMessageContaining(text)
+                .hasMessageNotContaining("register("));
+        Runnable lambda = () -> {};
+        assertThatThrownBy(() -> codecs.valueCodec(Anything.class).encode(new Anything(lambda)))
+                .hasMessageContaining("give it a name")
+                .hasMessageNotContaining("register(");
+    }
+}
