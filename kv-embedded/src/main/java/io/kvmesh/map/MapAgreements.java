@@ -7,12 +7,13 @@ import io.kvmesh.api.MapSpecMismatchException;
 import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.codec.MalformedBytesException;
+import io.kvmesh.codec.TypeSignature;
+import io.kvmesh.codec.ValueCodec;
 import io.kvmesh.coordinator.Step;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.MapDescriptor;
 import java.time.Duration;
 import java.util.Arrays;
-import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
@@ -48,6 +49,7 @@ public final class MapAgreements {
      *
      * @param life how often there was a map of this name, from 1
      * @param dropped whether there is none now
+     * @param valueType the type of the values with its type arguments; unknown if no member has named any
      * @param timeToLiveMicros of values that are written without one; {@link Cell#NEVER} for no end
      * @param idleMicros how long values are there that nobody reads; {@link Cell#NEVER} for no end
      * @param atomic see {@link MapSpec#atomic()}
@@ -57,6 +59,7 @@ public final class MapAgreements {
             boolean dropped,
             String keyCodec,
             String valueCodec,
+            TypeSignature valueType,
             long timeToLiveMicros,
             long idleMicros,
             boolean atomic) {
@@ -72,19 +75,23 @@ public final class MapAgreements {
 
         /** A map that was never dropped, and whose values have no end. */
         public static Agreement first(String keyCodec, String valueCodec) {
-            return new Agreement(1, false, keyCodec, valueCodec, Cell.NEVER, Cell.NEVER, false);
+            return new Agreement(1, false, keyCodec, valueCodec, TypeSignature.UNKNOWN, Cell.NEVER, Cell.NEVER, false);
         }
 
         private byte[] bytes() {
-            return new ByteWriter(64)
+            ByteWriter out = new ByteWriter(64)
                     .putByte(atomic ? VERSION_OF_ATOMIC : VERSION)
                     .putInt(life)
                     .putByte(dropped ? 1 : 0)
                     .putLong(timeToLiveMicros)
                     .putLong(idleMicros)
                     .putString(keyCodec)
-                    .putString(valueCodec)
-                    .toBytes();
+                    .putString(valueCodec);
+            // The version stays, because earlier versions of the library ignore what follows and must open the map.
+            if (!valueType.isUnknown()) {
+                valueType.writeTo(out);
+            }
+            return out.toBytes();
         }
 
         private static @Nullable Agreement of(byte @Nullable [] bytes) {
@@ -106,6 +113,7 @@ public final class MapAgreements {
                     dropped,
                     reader.readString(),
                     reader.readString(),
+                    reader.remaining() == 0 ? TypeSignature.UNKNOWN : TypeSignature.read(reader),
                     timeToLiveMicros,
                     idleMicros,
                     version == VERSION_OF_ATOMIC);
@@ -125,7 +133,23 @@ public final class MapAgreements {
                 newIdleMicros = spec.idleTime().isPresent() ? newIdleMicros : Cell.NEVER;
             }
             return new Agreement(
-                    life, false, keyCodec, valueCodec, newTimeToLiveMicros, newIdleMicros, atomic || spec.isAtomic());
+                    life,
+                    false,
+                    keyCodec,
+                    valueCodec,
+                    valueType,
+                    newTimeToLiveMicros,
+                    newIdleMicros,
+                    atomic || spec.isAtomic());
+        }
+
+        private Agreement withValueType(TypeSignature type) {
+            return new Agreement(life, dropped, keyCodec, valueCodec, type, timeToLiveMicros, idleMicros, atomic);
+        }
+
+        /** A member of an earlier version drops the value type when it writes the agreement. */
+        private Agreement orValueTypeOf(Agreement own) {
+            return valueType.isUnknown() && isSameMap(own) ? withValueType(own.valueType) : this;
         }
 
         private static long micros(Duration duration) {
@@ -145,30 +169,27 @@ public final class MapAgreements {
      * Agrees with all members on a map that is to be opened. If no majority answers, that is put off: what this member
      * knows holds until then.
      *
-     * @param valueCodecs the names that the codec of the values has or had, its present one first
      * @param known what this member stores under that name, if nothing was ever agreed on
      * @throws MapSpecMismatchException if the map has other types
      */
-    public Agreement agree(
-            MapSpec<?, ?> spec, String keyCodec, List<String> valueCodecs, @Nullable MapDescriptor known) {
+    public Agreement agree(MapSpec<?, ?> spec, String keyCodec, ValueCodec<?> values, @Nullable MapDescriptor known) {
         try {
             DistributedKvMap<String, byte[]> all = agreements.get();
             return Objects.requireNonNull(all.change(spec.name(), bytes -> {
-                Agreement next = next(spec, keyCodec, valueCodecs, present(bytes, known));
+                Agreement next = next(spec, keyCodec, values, present(bytes, known));
                 return next.equals(Agreement.of(bytes)) ? Step.keep(next) : all.write(next.bytes(), next);
             }));
         } catch (MapSpecMismatchException e) {
             throw e;
         } catch (KvException e) {
             LOG.warn("Map '{}' is opened by what this member knows of it, since none can be asked now", spec.name(), e);
-            return assume(spec, keyCodec, valueCodecs, known);
+            return assume(spec, keyCodec, values, known);
         }
     }
 
     /** What {@link #agree} would say if all others knew what this member knows. */
-    public Agreement assume(
-            MapSpec<?, ?> spec, String keyCodec, List<String> valueCodecs, @Nullable MapDescriptor known) {
-        return next(spec, keyCodec, valueCodecs, present(stored(spec.name()), known));
+    public Agreement assume(MapSpec<?, ?> spec, String keyCodec, ValueCodec<?> values, @Nullable MapDescriptor known) {
+        return next(spec, keyCodec, values, present(stored(spec.name()), known));
     }
 
     private byte @Nullable [] stored(String name) {
@@ -187,8 +208,10 @@ public final class MapAgreements {
     }
 
     private static Agreement next(
-            MapSpec<?, ?> spec, String keyCodec, List<String> valueCodecs, @Nullable Agreement present) {
-        Agreement first = Agreement.first(keyCodec, valueCodecs.get(0)).with(spec);
+            MapSpec<?, ?> spec, String keyCodec, ValueCodec<?> values, @Nullable Agreement present) {
+        Agreement first = Agreement.first(keyCodec, values.name())
+                .withValueType(Objects.requireNonNull(values.join(TypeSignature.UNKNOWN)))
+                .with(spec);
         if (present == null) {
             return first;
         }
@@ -198,16 +221,22 @@ public final class MapAgreements {
                     false,
                     first.keyCodec,
                     first.valueCodec,
+                    first.valueType,
                     first.timeToLiveMicros,
                     first.idleMicros,
                     first.atomic);
         }
-        if (!present.keyCodec.equals(keyCodec) || !valueCodecs.contains(present.valueCodec)) {
+        if (!present.keyCodec.equals(keyCodec) || !values.names().contains(present.valueCodec)) {
             throw new MapSpecMismatchException("map '" + spec.name() + "' has keys of " + present.keyCodec
                     + " and values of " + present.valueCodec + ", and cannot be opened with " + first.keyCodec + " and "
                     + first.valueCodec + ": use its types or another name, or drop it");
         }
-        return present.with(spec);
+        TypeSignature valueType = values.join(present.valueType);
+        if (valueType == null) {
+            throw new MapSpecMismatchException("map '" + spec.name() + "' has values of " + present.valueType
+                    + ", and cannot be opened with " + first.valueType + ": use its types or another name, or drop it");
+        }
+        return present.withValueType(valueType).with(spec);
     }
 
     /**
@@ -224,7 +253,14 @@ public final class MapAgreements {
                 return Step.keep(null);
             }
             Agreement dropped = new Agreement(
-                    present.life, true, present.keyCodec, present.valueCodec, Cell.NEVER, Cell.NEVER, false);
+                    present.life,
+                    true,
+                    present.keyCodec,
+                    present.valueCodec,
+                    TypeSignature.UNKNOWN,
+                    Cell.NEVER,
+                    Cell.NEVER,
+                    false);
             return all.write(dropped.bytes(), present);
         });
     }
@@ -256,7 +292,9 @@ public final class MapAgreements {
             if (present == null) {
                 return own.bytes();
             }
-            return present.isSameMap(own) ? present.with(spec).bytes() : bytes;
+            return present.isSameMap(own)
+                    ? present.orValueTypeOf(own).with(spec).bytes()
+                    : bytes;
         });
         tell(spec.name(), agreed, listener);
     }
@@ -273,6 +311,7 @@ public final class MapAgreements {
                         present.dropped,
                         present.keyCodec,
                         present.valueCodec,
+                        present.orValueTypeOf(own).valueType,
                         present.timeToLiveMicros,
                         present.idleMicros,
                         atomic)

@@ -118,6 +118,10 @@ public final class MapState<K, V> {
     public void adopt(Agreement agreed) {
         if (agreed.isSameMap(agreement)) {
             agreement = agreed;
+            if (valueCodec.conflictsWith(agreed.valueType())) {
+                end("has values of " + agreed.valueType() + " on the other members, not of "
+                        + spec.genericValueType().getTypeName());
+            }
         } else if (!agreed.dropped() && agreed.life() == agreement.life()) {
             endForOtherTypes();
         } else {

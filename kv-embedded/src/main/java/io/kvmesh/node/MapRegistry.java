@@ -108,8 +108,8 @@ final class MapRegistry {
             MapDescriptor stored = engine.map(MapId.ofName(spec.name()));
             boolean waits = coordinator.mayWait();
             Agreement agreement = waits
-                    ? agreements.agree(spec, types.keys.name(), types.values.names(), stored)
-                    : agreements.assume(spec, types.keys.name(), types.values.names(), stored);
+                    ? agreements.agree(spec, types.keys.name(), types.values, stored)
+                    : agreements.assume(spec, types.keys.name(), types.values, stored);
             state = take(spec, types, agreement, 0);
             if (!waits) {
                 agreements.agreeLater(spec, agreement, state::adopt);

@@ -6,10 +6,12 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.kvmesh.api.KvMap;
 import io.kvmesh.api.MapSpec;
 import io.kvmesh.api.MapSpecMismatchException;
+import io.kvmesh.api.TypeRef;
 import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.SimMember;
 import io.kvmesh.testkit.junit.KvSim;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
@@ -102,6 +104,46 @@ class MapAgreementsTest {
         KvMap<Integer, Long> there = cluster.member(2).store().map("sessions", Integer.class, Long.class);
         assertThat(there).hasSize(1).containsEntry(1, 1L);
         assertThat(cluster.member(2).store().maps()).containsExactly("sessions");
+    }
+
+    @KvSim(members = 3, seeds = 1)
+    void typeArgumentsAreAgreedOnAlsoWithAMemberThatWasCutOff(SimCluster cluster) {
+        TypeRef<List<String>> texts = new TypeRef<>() {};
+        TypeRef<List<Integer>> numbers = new TypeRef<>() {};
+        cluster.network().isolate(2);
+        cluster.runFor(Duration.ofSeconds(20));
+        // A raw type leaves the agreement as earlier releases wrote it.
+        cluster.member(1).store().map("tags", String.class, List.class).set("k", List.of("red"));
+        KvMap<String, List<String>> tags = cluster.member(0).store().map("tags", String.class, texts);
+        KvMap<String, List<Integer>> cutOff = cluster.member(2).store().map("tags", String.class, numbers);
+        cluster.network().heal();
+        cluster.awaitAllAlive();
+        cluster.runFor(Duration.ofSeconds(20));
+        assertThatThrownBy(() -> cutOff.set("k", List.of(7)))
+                .isInstanceOf(IllegalStateException.class)
+                .hasMessageContaining("java.util.List<java.lang.String> on the other members");
+        assertThatThrownBy(() -> cluster.member(2).store().map("tags", String.class, numbers))
+                .isInstanceOf(MapSpecMismatchException.class)
+                .hasMessageContaining("java.util.List<java.lang.String>");
+        assertThat(tags.get("k")).containsExactly("red");
+
+        cluster.member(0).store().drop("tags");
+        assertThat(cluster.member(2).store().map("tags", String.class, numbers)).isEmpty();
+    }
+
+    @KvSim(members = 3, seeds = 1)
+    void aMemberAddsItsTypeArgumentsToAnAgreementWithoutThem(SimCluster cluster) {
+        cluster.member(0).store().map("tags", String.class, List.class).set("k", List.of("red"));
+        cluster.network().isolate(2);
+        cluster.runFor(Duration.ofSeconds(20));
+        KvMap<String, List<String>> tags =
+                cluster.member(2).store().map("tags", String.class, new TypeRef<List<String>>() {});
+        cluster.network().heal();
+        cluster.awaitAllAlive();
+        cluster.runFor(Duration.ofSeconds(20));
+        assertThatThrownBy(() -> cluster.member(1).store().map("tags", String.class, new TypeRef<List<Long>>() {}))
+                .isInstanceOf(MapSpecMismatchException.class);
+        assertThat(tags.get("k")).containsExactly("red");
     }
 
     /** Without a majority a map can be opened all the same, and is agreed on as soon as there is one. */
