@@ -43,7 +43,12 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Keys and values are never null: {@link NullPointerException}. They are encoded by the caller's thread, on one
  * member and on many alike, so the map never hands out the object that was put in. A key or value above its size limit
- * is refused with {@link IllegalArgumentException}. Values are compared by {@code equals}.
+ * is refused with {@link IllegalArgumentException}. A value that would not come back whole is refused with
+ * {@link CodecException}.
+ *
+ * <p>Keys are compared by their encoding, also by the views and in the result of {@link #getAll}. Two values are the
+ * same if {@code equals} says so or their encodings are the same. So arrays and classes without {@code equals} are
+ * compared by their content, and {@code replace(key, get(key), next)} works for every type.
  *
  * <p>Errors are unchecked, see {@link KvException}: {@link UnavailableException}, {@link WriteTimeoutException},
  * {@link ReadTimeoutException}, {@link OverloadedException}, {@link CodecException}, {@link StoreClosedException},

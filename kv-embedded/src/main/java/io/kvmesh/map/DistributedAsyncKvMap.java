@@ -11,7 +11,6 @@ import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import java.time.Duration;
 import java.util.Collection;
-import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
@@ -154,7 +153,7 @@ final class DistributedAsyncKvMap<K, V> implements AsyncKvMap<K, V> {
         MapBatch<K, V> gets = new MapBatch<>(state, levels);
         keys.forEach(gets::getIfPossible);
         return gets.runOrFail(results -> {
-            Map<K, V> found = new LinkedHashMap<>();
+            Map<K, V> found = state.equality().newLocalMap();
             for (Result<K, V> result : results) {
                 V value = result.value();
                 if (value != null) {

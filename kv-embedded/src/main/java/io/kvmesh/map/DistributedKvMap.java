@@ -20,7 +20,6 @@ import java.util.AbstractMap;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collection;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -96,7 +95,7 @@ public final class DistributedKvMap<K, V> extends AbstractMap<K, V> implements K
 
     @Override
     public Map<K, V> getAll(Collection<? extends K> keys) {
-        Map<K, V> found = new LinkedHashMap<>();
+        Map<K, V> found = state.equality().newLocalMap();
         List<K> window = new ArrayList<>();
         for (K key : keys) {
             window.add(Objects.requireNonNull(key, "key"));
@@ -363,6 +362,27 @@ public final class DistributedKvMap<K, V> extends AbstractMap<K, V> implements K
     @Override
     public void clear() {
         views().clear();
+    }
+
+    @Override
+    public boolean equals(@Nullable Object other) {
+        if (other == this) {
+            return true;
+        }
+        if (!(other instanceof Map<?, ?> map) || map.size() != size()) {
+            return false;
+        }
+        try {
+            return entrySet().stream().allMatch(state.equality().entriesOf(map));
+        } catch (ClassCastException e) {
+            // The other map has keys of another type.
+            return false;
+        }
+    }
+
+    @Override
+    public int hashCode() {
+        return entrySet().hashCode();
     }
 
     private MapViews<K, V> views() {

@@ -53,6 +53,7 @@ public final class MapState<K, V> {
     private final MapDescriptor descriptor;
     private final KeyCodec<K> keyCodec;
     private final ValueCodec<V> valueCodec;
+    private final MapEquality<K, V> equality;
     private final Partitioner partitioner;
     private final Coordinator coordinator;
     private final Coordinator certain;
@@ -89,6 +90,7 @@ public final class MapState<K, V> {
         this.descriptor = agreement.descriptor(spec.name());
         this.keyCodec = keyCodec;
         this.valueCodec = valueCodec;
+        this.equality = new MapEquality<>(spec, keyCodec, valueCodec);
         this.partitioner = partitioner;
         this.coordinator = coordinator;
         this.certain = coordinator.certain();
@@ -108,6 +110,10 @@ public final class MapState<K, V> {
 
     String name() {
         return spec.name();
+    }
+
+    MapEquality<K, V> equality() {
+        return equality;
     }
 
     public Agreement agreement() {

@@ -6,6 +6,7 @@ import io.kvmesh.model.Cell;
 import java.util.Objects;
 import java.util.function.BiFunction;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -43,12 +44,13 @@ final class MapSteps<K, V> {
 
     Update<Boolean> replace(V oldValue, byte[] encoded) {
         Objects.requireNonNull(oldValue, "oldValue");
-
-        return of(old -> oldValue.equals(old) ? write(encoded, true) : Step.keep(false));
+        Predicate<V> isExpected = state.equality().sameValue(oldValue);
+        return of(old -> old != null && isExpected.test(old) ? write(encoded, true) : Step.keep(false));
     }
 
     Update<Boolean> remove(@Nullable Object value) {
-        return of(old -> old != null && old.equals(value) ? Step.write(null, true) : Step.keep(false));
+        Predicate<V> isExpected = state.equality().sameValue(value);
+        return of(old -> old != null && isExpected.test(old) ? Step.write(null, true) : Step.keep(false));
     }
 
     Update<Boolean> putIfVersion(byte[] encoded, String version) {

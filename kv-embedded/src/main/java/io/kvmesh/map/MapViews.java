@@ -26,16 +26,19 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Iterators are weakly consistent: they never fail because the map changes, and show what is there all the time
  * exactly once. They read a page of the map at a time, so a value may be older than the moment at which it is returned.
+ * Elements are compared as {@link MapEquality} says.
  */
 final class MapViews<K, V> {
     private final DistributedKvMap<K, V> map;
     private final MapState<K, V> state;
     private final Levels levels;
+    private final MapEquality<K, V> equality;
 
     MapViews(DistributedKvMap<K, V> map, MapState<K, V> state, Levels levels) {
         this.map = map;
         this.state = state;
         this.levels = levels;
+        this.equality = state.equality();
     }
 
     Set<K> keys() {
@@ -79,6 +82,49 @@ final class MapViews<K, V> {
 
     /** What the views with one element for each key share. A size that is promised would be wrong soon. */
     private abstract class OnePerKey<T> extends AbstractSet<T> {
+        /** Accepts the elements of this view that are in a collection. */
+        abstract Predicate<T> in(Collection<?> given);
+
+        abstract int hashOf(T element);
+
+        @Override
+        public boolean removeAll(Collection<?> given) {
+            if (size() <= given.size()) {
+                return removeEach(iterator(), in(given));
+            }
+            boolean removed = false;
+            for (Object element : given) {
+                removed |= remove(element);
+            }
+            return removed;
+        }
+
+        @Override
+        public boolean retainAll(Collection<?> given) {
+            return removeEach(iterator(), in(given).negate());
+        }
+
+        /** Not by {@code containsAll}: two arrays of the other set may be one key here. */
+        @Override
+        public boolean equals(@Nullable Object other) {
+            if (other == this) {
+                return true;
+            }
+            try {
+                return other instanceof Set<?> set
+                        && set.size() == size()
+                        && stream().allMatch(in(set));
+            } catch (ClassCastException e) {
+                // The other set has elements of another type.
+                return false;
+            }
+        }
+
+        @Override
+        public int hashCode() {
+            return stream().mapToInt(this::hashOf).sum();
+        }
+
         @Override
         public Spliterator<T> spliterator() {
             return Spliterators.spliteratorUnknownSize(
@@ -101,7 +147,35 @@ final class MapViews<K, V> {
         }
     }
 
+    private static <T> boolean removeEach(Iterator<T> walk, Predicate<T> filter) {
+        boolean removed = false;
+        while (removeNext(walk, filter)) {
+            removed = true;
+        }
+        return removed;
+    }
+
+    private static <T> boolean removeNext(Iterator<T> walk, Predicate<T> filter) {
+        while (walk.hasNext()) {
+            if (filter.test(walk.next())) {
+                walk.remove();
+                return true;
+            }
+        }
+        return false;
+    }
+
     private final class Keys extends OnePerKey<K> {
+        @Override
+        Predicate<K> in(Collection<?> given) {
+            return equality.keysIn(given);
+        }
+
+        @Override
+        int hashOf(K key) {
+            return equality.keyHash(key);
+        }
+
         @Override
         public Iterator<K> iterator() {
             return new RemovingWalk<>(MapScan::nextKeys, found -> state.decodeKey(found.key()));
@@ -138,6 +212,26 @@ final class MapViews<K, V> {
 
     private final class Values extends AbstractCollection<V> {
         @Override
+        public boolean contains(@Nullable Object value) {
+            return stream().anyMatch(equality.sameValue(value));
+        }
+
+        @Override
+        public boolean remove(@Nullable Object value) {
+            return removeNext(iterator(), equality.sameValue(value));
+        }
+
+        @Override
+        public boolean removeAll(Collection<?> given) {
+            return removeEach(iterator(), equality.valuesIn(given));
+        }
+
+        @Override
+        public boolean retainAll(Collection<?> given) {
+            return removeEach(iterator(), equality.valuesIn(given).negate());
+        }
+
+        @Override
         public boolean removeIf(Predicate<? super V> filter) {
             Objects.requireNonNull(filter, "filter");
             return removeEntriesIf(entry -> filter.test(entry.getValue()));
@@ -171,6 +265,16 @@ final class MapViews<K, V> {
 
     private final class Entries extends OnePerKey<Map.Entry<K, V>> {
         @Override
+        Predicate<Map.Entry<K, V>> in(Collection<?> given) {
+            return equality.entriesIn(given);
+        }
+
+        @Override
+        int hashOf(Map.Entry<K, V> entry) {
+            return equality.keyHash(entry.getKey()) ^ equality.valueHash(entry.getValue());
+        }
+
+        @Override
         public boolean removeIf(Predicate<? super Map.Entry<K, V>> filter) {
             return removeEntriesIf(Objects.requireNonNull(filter, "filter"));
         }
@@ -185,10 +289,11 @@ final class MapViews<K, V> {
 
         @Override
         public boolean contains(Object object) {
-            return object instanceof Map.Entry<?, ?> entry
-                    && entry.getKey() != null
-                    && entry.getValue() != null
-                    && entry.getValue().equals(map.get(entry.getKey()));
+            if (!(object instanceof Map.Entry<?, ?> entry) || entry.getKey() == null || entry.getValue() == null) {
+                return false;
+            }
+            V value = map.get(entry.getKey());
+            return value != null && equality.sameValue(entry.getValue()).test(value);
         }
 
         @Override

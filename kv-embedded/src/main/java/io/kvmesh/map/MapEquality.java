@@ -1,0 +1,153 @@
+package io.kvmesh.map;
+
+import io.kvmesh.api.CodecException;
+import io.kvmesh.api.KvMap;
+import io.kvmesh.api.MapSpec;
+import io.kvmesh.codec.Codecs;
+import io.kvmesh.codec.KeyCodec;
+import io.kvmesh.codec.ValueCodec;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.function.Function;
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * How a map compares the caller's objects with its own keys and values. Immutable, safe for any thread.
+ *
+ * <p>The map hands out decoded copies, and a copy of an array or of a class without {@code equals} equals no other
+ * copy. So keys are the same if their encodings are, and values if {@code equals} says so or their encodings are the
+ * same. Nothing is encoded for types whose {@code equals} gives that answer anyway.
+ */
+final class MapEquality<K, V> {
+    private final Class<K> keyType;
+    private final Class<V> valueType;
+    private final KeyCodec<K> keyCodec;
+    private final ValueCodec<V> valueCodec;
+    private final boolean keysHaveEquals;
+    private final boolean valuesHaveEquals;
+
+    MapEquality(MapSpec<K, V> spec, KeyCodec<K> keyCodec, ValueCodec<V> valueCodec) {
+        this.keyType = spec.keyType();
+        this.valueType = spec.valueType();
+        this.keyCodec = keyCodec;
+        this.valueCodec = valueCodec;
+        this.keysHaveEquals = Codecs.isComparedByContent(keyType);
+        this.valuesHaveEquals = Codecs.isComparedByContent(valueType);
+    }
+
+    /** Accepts the values of the map that are the same as this object, which is encoded at once. */
+    Predicate<V> sameValue(@Nullable Object given) {
+        if (given == null) {
+            return value -> false;
+        }
+        ByteBuffer encoded = valueBytes(given);
+        return value -> given.equals(value) || (encoded != null && encoded.equals(valueBytes(value)));
+    }
+
+    /** Accepts the keys of the map that are in a collection. */
+    Predicate<K> keysIn(Collection<?> given) {
+        if (keysHaveEquals) {
+            return given::contains;
+        }
+        Set<ByteBuffer> encoded = encodings(given, this::keyBytes);
+        return key -> encoded.contains(keyBytes(key));
+    }
+
+    /** Accepts the values of the map that are in a collection. */
+    Predicate<V> valuesIn(Collection<?> given) {
+        if (valuesHaveEquals) {
+            return given::contains;
+        }
+        Set<ByteBuffer> encoded = encodings(given, this::valueBytes);
+        return value -> encoded.contains(valueBytes(value)) || given.contains(value);
+    }
+
+    /** Accepts the entries of the map that are in a collection. */
+    Predicate<Map.Entry<K, V>> entriesIn(Collection<?> given) {
+        if (keysHaveEquals && valuesHaveEquals) {
+            return given::contains;
+        }
+        Map<ByteBuffer, List<Predicate<V>>> byKey = new HashMap<>();
+        for (Object element : given) {
+            if (element instanceof Map.Entry<?, ?> entry) {
+                ByteBuffer key = keyBytes(entry.getKey());
+                if (key != null) {
+                    byKey.computeIfAbsent(key, absent -> new ArrayList<>()).add(sameValue(entry.getValue()));
+                }
+            }
+        }
+        return entry -> byKey.getOrDefault(keyBytes(entry.getKey()), List.of()).stream()
+                .anyMatch(same -> same.test(entry.getValue()));
+    }
+
+    /** Accepts the entries of the map that another map has, which is not copied if it can look the keys up. */
+    Predicate<Map.Entry<K, V>> entriesOf(Map<?, ?> other) {
+        return keysHaveEquals || other instanceof KvMap<?, ?>
+                ? entry -> sameValue(other.get(entry.getKey())).test(entry.getValue())
+                : entriesIn(other.entrySet());
+    }
+
+    /** An empty map in the order of insertion that compares keys as this map does. */
+    Map<K, V> newLocalMap() {
+        return keysHaveEquals ? new LinkedHashMap<>() : new EncodedKeyMap<>(this::keyBytes);
+    }
+
+    /** The hash code of a key, or that of its encoding if each copy has another one. */
+    int keyHash(K key) {
+        if (keysHaveEquals) {
+            return key.hashCode();
+        }
+        byte[] encoded = keyCodec.encode(key);
+        return keyCodec.decode(encoded).hashCode() == key.hashCode() ? key.hashCode() : Arrays.hashCode(encoded);
+    }
+
+    /** As {@link #keyHash}, of a value. */
+    int valueHash(V value) {
+        if (valuesHaveEquals) {
+            return value.hashCode();
+        }
+        byte[] encoded = valueCodec.encodeForComparison(value);
+        return valueCodec.decode(encoded).hashCode() == value.hashCode() ? value.hashCode() : Arrays.hashCode(encoded);
+    }
+
+    private static Set<ByteBuffer> encodings(
+            Collection<?> given, Function<@Nullable Object, @Nullable ByteBuffer> encoder) {
+        Set<ByteBuffer> encodings = new HashSet<>();
+        for (Object element : given) {
+            ByteBuffer encoded = encoder.apply(element);
+            if (encoded != null) {
+                encodings.add(encoded);
+            }
+        }
+        return encodings;
+    }
+
+    /** Null for an object that has no encoding, and so is no key of the map. */
+    private @Nullable ByteBuffer keyBytes(@Nullable Object key) {
+        try {
+            return key != null && keyType.isInstance(key) ? ByteBuffer.wrap(keyCodec.encode(keyType.cast(key))) : null;
+        } catch (CodecException e) {
+            return null;
+        }
+    }
+
+    /** Null if only {@code equals} can tell: it is enough for the type, or the object has no encoding. */
+    private @Nullable ByteBuffer valueBytes(@Nullable Object value) {
+        try {
+            return value != null && !valuesHaveEquals && valueType.isInstance(value)
+                    ? ByteBuffer.wrap(valueCodec.encodeForComparison(valueType.cast(value)))
+                    : null;
+        } catch (CodecException e) {
+            return null;
+        }
+    }
+}
