@@ -15,9 +15,12 @@ import io.kvmesh.api.StoreException;
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.coordinator.Coordinator;
 import io.kvmesh.coordinator.CoordinatorContext;
+import io.kvmesh.map.Counter;
 import io.kvmesh.map.DistributedKvMap;
-import io.kvmesh.map.MapTools;
+import io.kvmesh.map.LeaseLock;
 import io.kvmesh.map.PlainMap;
+import io.kvmesh.map.RateLimiter;
+import io.kvmesh.map.SplitCounter;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.metadata.NodeStore;
 import io.kvmesh.metadata.NodeStoreCopy;
@@ -76,7 +79,6 @@ public final class Node implements AutoCloseable {
 
     private final Coordinator coordinator;
     private final MapRegistry maps;
-    private final MapTools tools;
     private final HealthCheck health;
     private final NodeAdmin admin;
 
@@ -138,7 +140,6 @@ public final class Node implements AutoCloseable {
                 stamps,
                 partitioner,
                 closed::get);
-        tools = new MapTools(clock, environment.blocking());
         health = new HealthCheck(config, engine, environment.scheduler(), mesh, closed::get);
         admin = new NodeAdmin(
                 engine,
@@ -281,19 +282,20 @@ public final class Node implements AutoCloseable {
     }
 
     public KvLock lock(String name, Duration lease) {
-        return tools.lock(toolMap("kv.locks", String.class), name, lease);
+        return new LeaseLock(
+                toolMap("kv.locks", String.class), environment.clock(), environment.blocking(), name, lease);
     }
 
     public KvCounter counter(String name) {
-        return tools.counter(toolMap("kv.counters", Long.class), name);
+        return new Counter(toolMap("kv.counters", Long.class), name);
     }
 
     public SplitKey splitKey(String name) {
-        return tools.splitKey(toolMap("kv.splits", Long.class), name, coordinator::ownRank);
+        return new SplitCounter(toolMap("kv.splits", Long.class), name, coordinator::ownRank);
     }
 
     public KvRateLimiter rateLimiter(String name, int permits, Duration span) {
-        return tools.limiter(toolMap("kv.limits", Long.class), name, permits, span);
+        return new RateLimiter(toolMap("kv.limits", Long.class), environment.clock(), name, permits, span);
     }
 
     /** Whatever the levels of this store are, what these maps tell has to be exact. */
