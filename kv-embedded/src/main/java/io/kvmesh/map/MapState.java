@@ -70,6 +70,8 @@ public final class MapState<K, V> {
     /** Why this map is not what was opened any more; null while it is. */
     private volatile @Nullable String ended;
 
+    private volatile boolean readOnly;
+
     /** The largest value that the last batch has read. Until one has, values are taken to be large. */
     volatile int readBytes = BulkCalls.WINDOW_BYTES_MAX / 4;
 
@@ -144,6 +146,17 @@ public final class MapState<K, V> {
     /** Lets all further calls fail. */
     public void end(String reason) {
         ended = reason;
+    }
+
+    /** Makes all further writes through this state fail. Users inspect system maps through such a state. */
+    public void refuseWrites() {
+        readOnly = true;
+    }
+
+    void requireWritable() {
+        if (readOnly) {
+            throw new IllegalArgumentException("map '" + name() + "' is the store's own, and can only be read");
+        }
     }
 
     public boolean isEnded() {
@@ -425,6 +438,7 @@ public final class MapState<K, V> {
 
     /** As {@link #change}; returns the operation when it has succeeded. */
     <R> Operation<R> changed(Key key, ConsistencyLevel level, ConsistencyLevel changes, Update<R> function) {
+        requireWritable();
         long deadlineNanos = deadlineFromNow();
         requireForReads(level);
         requireNotChanging(key);
@@ -465,6 +479,7 @@ public final class MapState<K, V> {
 
     /** See {@link Coordinator#changeAsync}. */
     <R> Operation<R> changeAsync(Key key, ConsistencyLevel level, ConsistencyLevel changes, Update<R> function) {
+        requireWritable();
         long deadlineNanos = deadlineFromNow();
         requireForReads(level);
         requireNotChanging(key);
@@ -499,6 +514,7 @@ public final class MapState<K, V> {
 
     /** See {@link Coordinator#scanToClear}. */
     MapScan scanToClear(ConsistencyLevel level) {
+        requireWritable();
         requireOpen();
         requireForReads(level);
         return coordinator().scanToClear(descriptor, level);
@@ -511,6 +527,7 @@ public final class MapState<K, V> {
 
     /** See {@link Coordinator#clear}. */
     void clearPartitions(ConsistencyLevel level) {
+        requireWritable();
         requireOpen();
         coordinator().clear(descriptor, level);
     }
@@ -548,6 +565,7 @@ public final class MapState<K, V> {
 
     private Operation<Void> write(
             Key key, byte @Nullable [] value, Levels levels, boolean awaited, long deadlineNanos) {
+        requireWritable();
         requireOpen();
         requireNotChanging(key);
         coordinator.hotKeys().count(id(), key, 1);
