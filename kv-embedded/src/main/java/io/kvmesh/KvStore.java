@@ -135,6 +135,9 @@ public final class KvStore implements AutoCloseable {
      * majority of the members has agreed, or says what they have agreed on before: {@link MapSpec}. In a callback of
      * the store it does not wait, and goes by what this member knows until then.
      *
+     * <p>The system maps of locks, counters and rate limits, such as {@code kv.locks}, open read-only. Writing to one,
+     * or opening it with settings other than a stricter level, throws {@link IllegalArgumentException}.
+     *
      * @throws io.kvmesh.api.MapSpecMismatchException if this member knows the map with other types, see {@link MapSpec}
      * @throws io.kvmesh.api.CodecException if a type has no codec; the message says how to register it
      */
@@ -154,7 +157,7 @@ public final class KvStore implements AutoCloseable {
 
     /**
      * The names of all maps that were opened on any member, and not dropped since, in their order. If no majority of
-     * the members answers, those of which this member has something.
+     * the members answers, those of which this member has something. System maps are not listed.
      */
     public List<String> maps() {
         return node.mapNames();
@@ -169,6 +172,7 @@ public final class KvStore implements AutoCloseable {
      * and begins with an empty map.
      *
      * @return whether there was such a map
+     * @throws IllegalArgumentException for a system map, such as {@code kv.locks}
      * @throws io.kvmesh.api.KvException if a majority of the replicas does not answer in time, in each data centre.
      *     Drop it once more then
      */

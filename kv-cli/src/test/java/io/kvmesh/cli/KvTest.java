@@ -282,6 +282,22 @@ class KvTest {
     }
 
     @Test
+    void aSystemMapIsExportedButNeitherImportedNorWritten() throws IOException {
+        store.counter("visits").add(3);
+        Path file = directory.resolve("counters.jsonl");
+        done("export", "kv.counters", file);
+        store.counter("visits").add(4);
+        for (Run run : List.of(
+                kv("import", "kv.counters", file),
+                kv("put", "kv.counters", "visits", 0),
+                kv("delete", "kv.counters", "visits"))) {
+            assertThat(run.err).contains("can only be read");
+            assertThat(run.exitCode).isEqualTo(Failure.USAGE);
+        }
+        assertThat(done("get", "kv.counters", "visits").strip()).isEqualTo("7");
+    }
+
+    @Test
     void aFileThatIsNamedAsJsonIsRefusedAsJson(@TempDir Path folder) throws IOException {
         Path file = Files.writeString(folder.resolve("cities.jsonl"), "NaN\n");
         assertThat(kv("import", newCities().name(), file).err)

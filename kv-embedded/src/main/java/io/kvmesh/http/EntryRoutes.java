@@ -56,7 +56,8 @@ final class EntryRoutes {
             routes.add(new Route("POST", map + "/batch", HttpRole.READ, List.of(), this::batch));
             routes.add(Route.get(map, this::list, "prefix", "from", "to", "reverse", "limit", "cursor", "consistency"));
         }
-        routes.add(Route.get("/api/v1/maps", request -> request.answer(200, Json.object("maps", node.mapNames()))));
+        routes.add(Route.get(
+                "/api/v1/maps", request -> request.answer(200, Json.object("maps", node.plainMapNames()))));
         routes.add(Route.get(
                 "/api/v1/types/{map}",
                 request -> request.answer(200, mapOf(request).shape())));
@@ -169,6 +170,7 @@ final class EntryRoutes {
                 Key key,
                 byte @Nullable [] value,
                 @Nullable Predicate<@Nullable String> condition) {
+            map.requireWritable();
             PlainMap<?, ?> view = level == null
                     ? map
                     : condition == null ? map.writingAt(levelOf(level)) : map.changingAt(levelOf(level));

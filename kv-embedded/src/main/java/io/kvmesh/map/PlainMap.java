@@ -125,6 +125,11 @@ public final class PlainMap<K, V> {
         return new PlainMap<>(state, levels.withTimeToLive(timeToLive), values);
     }
 
+    /** Throws {@link IllegalArgumentException} if this is a system map, as each write would. */
+    public void requireWritable() {
+        state.requireWritable();
+    }
+
     /** Whether keys are records, which have no form as a simple text. */
     public boolean hasRecordKeys() {
         return state.spec().keyType().isRecord();

@@ -73,7 +73,7 @@ final class MapRegistry {
 
     private record Viewed(MapState<?, ?> state, PlainMap<?, ?> plain) {}
 
-    /** Those of them that {@link #openOwn} opened. */
+    /** Those of them that {@link #ownState} opened. */
     private final TreeSet<String> ownOpen = new TreeSet<>();
 
     /** @throws io.kvmesh.api.CodecException if a registered type cannot be stored */
@@ -101,6 +101,10 @@ final class MapRegistry {
 
     /** Waits for other members if the map is not open yet, unless that would keep others waiting. */
     <K, V> DistributedKvMap<K, V> open(MapSpec<K, V> spec) {
+        SystemMap system = SystemMap.named(spec.name());
+        if (system != null) {
+            return openReadOnly(system, system.specToRead(spec));
+        }
         requireNotOwn(spec.name());
         MapState<K, V> state = known(spec);
         if (state == null || !state.agreement().holdsFor(spec)) {
@@ -119,8 +123,26 @@ final class MapRegistry {
         return view(spec, state);
     }
 
-    /** Opens a map of the store itself, on which nobody has to agree. Waits for nobody. */
-    <K, V> DistributedKvMap<K, V> openOwn(MapSpec<K, V> spec) {
+    /** Opens a system map for the store itself, which may write it. */
+    <V> DistributedKvMap<String, V> openSystem(SystemMap map, Class<V> valueType) {
+        return openOwn(map.spec(String.class, valueType));
+    }
+
+    /** The view has a state of its own, so that no view derived from it can write either. */
+    private <K, V> DistributedKvMap<K, V> openReadOnly(SystemMap map, MapSpec<K, V> spec) {
+        Agreement agreement =
+                ownState(map.spec(spec.keyType(), spec.valueType())).agreement();
+        MapState<K, V> state = newState(spec, typesOf(spec), agreement, OWN_BYTES);
+        state.refuseWrites();
+        return view(spec, state);
+    }
+
+    /** Opens a map of the store itself, which needs no agreement. Waits for no other member. */
+    private <K, V> DistributedKvMap<K, V> openOwn(MapSpec<K, V> spec) {
+        return view(spec, ownState(spec));
+    }
+
+    private <K, V> MapState<K, V> ownState(MapSpec<K, V> spec) {
         MapState<K, V> state = known(spec);
         if (state == null) {
             Types<K, V> types = typesOf(spec);
@@ -133,7 +155,7 @@ final class MapRegistry {
                 ownOpen.add(spec.name());
             }
         }
-        return view(spec, state);
+        return state;
     }
 
     private <K, V> DistributedKvMap<K, V> view(MapSpec<K, V> spec, MapState<K, V> state) {
@@ -152,27 +174,37 @@ final class MapRegistry {
                         sloppy ? Quorum.SLOPPY : Quorum.STRICT,
                         Levels.AS_THE_MAP_SAYS,
                         spec.staleness().toNanos()));
-        if (config.http().isPresent()) {
+        if (config.http().isPresent() && !isReserved(spec.name())) {
             views.put(spec.name(), new Viewed(state, view.plain(codecs.plain())));
         }
         return view;
     }
 
-    /** A map that is open here, for tools; null if it is not. */
-    @Nullable
-    PlainMap<?, ?> plainIfOpen(String name) {
-        requireNotOwn(name);
-        Viewed viewed = views.get(name);
-        return viewed == null || viewed.state.isEnded() ? null : viewed.plain;
-    }
-
     /**
-     * Opens a map for tools, with the types that the members have agreed on. Null if there is no such map.
+     * Returns a map for tools, or null if there is no such map. A system map is read-only.
      *
      * @throws MapSpecMismatchException if only the application can tell its types
      */
     @Nullable
-    PlainMap<?, ?> openPlain(String name) {
+    PlainMap<?, ?> plain(String name) {
+        SystemMap system = SystemMap.named(name);
+        if (system != null) {
+            return isStored(system)
+                    ? open(MapSpec.of(name, String.class, system.valueType)).plain(codecs.plain())
+                    : null;
+        }
+        requireNotOwn(name);
+        Viewed viewed = views.get(name);
+        return viewed == null || viewed.state.isEnded() ? openPlain(name) : viewed.plain;
+    }
+
+    /** Whether this member has the map, which is created on its first use. */
+    boolean isStored(SystemMap map) {
+        return engine.map(MapId.ofName(map.mapName)) != null;
+    }
+
+    /** Opens a map with the types that the members have agreed on. */
+    private @Nullable PlainMap<?, ?> openPlain(String name) {
         Agreement agreement = agreements.find(name, engine.map(MapId.ofName(name)));
         if (agreement == null) {
             return null;
@@ -193,6 +225,7 @@ final class MapRegistry {
 
     /** Opens or creates a map by the names of its types. */
     PlainMap<?, ?> createPlain(String name, String keyType, String valueType) {
+        requireNotOwn(name);
         try {
             return open(MapSpec.of(name, typeNamed(keyType), typeNamed(valueType)))
                     .plain(codecs.plain());
@@ -234,7 +267,7 @@ final class MapRegistry {
         return !before.dropped();
     }
 
-    /** All maps that were not dropped; if no majority can be asked, those that this member stores. */
+    /** All maps of users that were not dropped; if no majority can be asked, those that this member stores. */
     List<String> names() {
         TreeSet<String> names = new TreeSet<>();
         engine.maps().forEach(map -> names.add(map.givenName()));
@@ -251,7 +284,7 @@ final class MapRegistry {
         } catch (KvException e) {
             LOG.warn("The maps are those that this member knows, since others cannot be asked now", e);
         }
-        OWN.forEach(names::remove);
+        names.removeIf(MapRegistry::isReserved);
         return List.copyOf(names);
     }
 
@@ -279,9 +312,14 @@ final class MapRegistry {
         }
     }
 
+    private static boolean isReserved(String name) {
+        return OWN.contains(name) || SystemMap.named(name) != null;
+    }
+
     private static void requireNotOwn(String name) {
-        if (OWN.contains(name)) {
-            throw new IllegalArgumentException("map '" + name + "' is the store's own; take another name");
+        if (isReserved(name)) {
+            throw new IllegalArgumentException(
+                    "map '" + name + "' is the store's own, and cannot be created or dropped; take another name");
         }
     }
 
@@ -353,12 +391,19 @@ final class MapRegistry {
                 return known;
             }
         }
-        if (maps.size() >= MAPS_MAX) {
+        // Locks must work however many maps the application has.
+        if (maps.size() >= MAPS_MAX && !isReserved(spec.name())) {
             throw new IllegalArgumentException(
                     "map '" + spec.name() + "' would be one more than the limit of " + MAPS_MAX + " open maps");
         }
         engine.createMap(agreement.descriptor(spec.name()));
-        MapState<K, V> state = new MapState<>(
+        MapState<K, V> state = newState(spec, types, agreement, bytes);
+        maps.put(spec.name(), state);
+        return state;
+    }
+
+    private <K, V> MapState<K, V> newState(MapSpec<K, V> spec, Types<K, V> types, Agreement agreement, int bytes) {
+        return new MapState<>(
                 spec,
                 agreement,
                 types.keys,
@@ -370,8 +415,6 @@ final class MapRegistry {
                 Math.max(config.keyBytesMax(), bytes),
                 Math.max(config.valueBytesMax(), bytes),
                 closed);
-        maps.put(spec.name(), state);
-        return state;
     }
 
     private record Types<K, V>(KeyCodec<K> keys, ValueCodec<V> values) {}

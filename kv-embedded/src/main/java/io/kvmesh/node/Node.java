@@ -1,7 +1,6 @@
 package io.kvmesh.node;
 
 import io.kvmesh.api.Admin;
-import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.Durability;
 import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.KvCounter;
@@ -16,7 +15,6 @@ import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.coordinator.Coordinator;
 import io.kvmesh.coordinator.CoordinatorContext;
 import io.kvmesh.map.Counter;
-import io.kvmesh.map.DistributedKvMap;
 import io.kvmesh.map.LeaseLock;
 import io.kvmesh.map.PlainMap;
 import io.kvmesh.map.RateLimiter;
@@ -47,12 +45,12 @@ import io.kvmesh.transport.Messenger.RequestHandler;
 import io.kvmesh.transport.Verb;
 import java.time.Duration;
 import java.util.List;
-import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -67,10 +65,6 @@ public final class Node implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Node.class);
     private static final long AGREEMENTS_LOOK_NANOS = TimeUnit.SECONDS.toNanos(8);
     private static final long COMPACTION_LOOK_NANOS = TimeUnit.MINUTES.toNanos(10);
-
-    /** The maps of locks, counters and limits, with the types of their values. */
-    private static final Map<String, Class<?>> TOOL_MAPS = Map.of(
-            "kv.locks", String.class, "kv.counters", Long.class, "kv.splits", Long.class, "kv.limits", Long.class);
 
     private final Environment environment;
     private final StorageEngine engine;
@@ -177,25 +171,11 @@ public final class Node implements AutoCloseable {
      * @throws io.kvmesh.api.MapSpecMismatchException if only an application that has opened it can tell its types
      */
     public @Nullable PlainMap<?, ?> plainMap(String name) {
-        PlainMap<?, ?> open = maps.plainIfOpen(name);
-        if (open != null) {
-            return open;
-        }
-        Class<?> ofTool = TOOL_MAPS.get(name);
-        if (ofTool == null) {
-            return maps.openPlain(name);
-        }
-        if (maps.names().contains(name)) {
-            toolMap(name, ofTool);
-        }
-        return maps.plainIfOpen(name);
+        return maps.plain(name);
     }
 
     /** Opens or creates a map for tools, by the names of its types. */
     public PlainMap<?, ?> createPlainMap(String name, String keyType, String valueType) {
-        if (TOOL_MAPS.containsKey(name)) {
-            throw new IllegalArgumentException("map '" + name + "' is the store's own; take another name");
-        }
         return maps.createPlain(name, keyType, valueType);
     }
 
@@ -268,6 +248,13 @@ public final class Node implements AutoCloseable {
         return maps.names();
     }
 
+    /** The maps that {@link #plainMap} serves, in their order: those of users, and the system maps that are in use. */
+    public List<String> plainMapNames() {
+        Stream<String> system =
+                Stream.of(SystemMap.values()).filter(maps::isStored).map(map -> map.mapName);
+        return Stream.concat(maps.names().stream(), system).sorted().toList();
+    }
+
     /** The maps of which this member has tables or memtables, in their order. */
     public List<String> storedMapNames() {
         return engine.maps().stream()
@@ -283,26 +270,19 @@ public final class Node implements AutoCloseable {
 
     public KvLock lock(String name, Duration lease) {
         return new LeaseLock(
-                toolMap("kv.locks", String.class), environment.clock(), environment.blocking(), name, lease);
+                maps.openSystem(SystemMap.LOCKS, String.class), environment.clock(), environment.blocking(), name, lease);
     }
 
     public KvCounter counter(String name) {
-        return new Counter(toolMap("kv.counters", Long.class), name);
+        return new Counter(maps.openSystem(SystemMap.COUNTERS, Long.class), name);
     }
 
     public SplitKey splitKey(String name) {
-        return new SplitCounter(toolMap("kv.splits", Long.class), name, coordinator::ownRank);
+        return new SplitCounter(maps.openSystem(SystemMap.SPLITS, Long.class), name, coordinator::ownRank);
     }
 
     public KvRateLimiter rateLimiter(String name, int permits, Duration span) {
-        return new RateLimiter(toolMap("kv.limits", Long.class), environment.clock(), name, permits, span);
-    }
-
-    /** Whatever the levels of this store are, what these maps tell has to be exact. */
-    private <V> DistributedKvMap<String, V> toolMap(String name, Class<V> valueType) {
-        return maps.openOwn(MapSpec.of(name, String.class, valueType)
-                .atomic()
-                .withConsistency(ConsistencyLevel.QUORUM, ConsistencyLevel.QUORUM));
+        return new RateLimiter(maps.openSystem(SystemMap.LIMITS, Long.class), environment.clock(), name, permits, span);
     }
 
     public Admin admin() {

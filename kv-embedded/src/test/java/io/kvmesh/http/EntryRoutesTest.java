@@ -160,6 +160,23 @@ class EntryRoutesTest {
         assertThat(http.get(KV + "/x").status()).isEqualTo(404);
     }
 
+    @ParameterizedTest
+    @CsvSource(delimiter = '|', quoteCharacter = '`', textBlock = """
+            PUT | /visits | {'value':0}
+            PUT | /new | {'value':0,'if_not_exists':true}
+            DELETE | /visits | ``
+            POST | /batch | {'operations':[{'type':'get','key':'visits'},{'type':'delete','key':'visits'}]}
+            POST | /batch | {'operations':[{'type':'put','key':'visits','value':0}],'dry_run':true}
+            """)
+    void aSystemMapIsListedAndReadButNotWritten(String method, String path, String body) {
+        long count = store.counter("visits").increment();
+        Reply reply = http.send(method, "/api/v1/maps/kv.counters" + path, body);
+        assertThat(reply.string("message")).contains("can only be read");
+        assertThat(reply.status()).isEqualTo(400);
+        assertThat(http.get("/api/v1/maps/kv.counters/visits").string("value")).isEqualTo(Long.toString(count));
+        assertThat(http.get("/api/v1/maps").text()).contains("kv.counters").doesNotContain("kv.splits");
+    }
+
     @Test
     void theOperationsOfABatchOnOneKeyKeepTheirOrder() {
         Reply reply = http.post(KV + "/batch", """

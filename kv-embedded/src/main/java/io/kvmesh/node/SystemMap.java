@@ -1,0 +1,71 @@
+package io.kvmesh.node;
+
+import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.api.MapSpec;
+import io.kvmesh.api.MapSpecMismatchException;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The maps in which locks, counters and rate limits keep their state. Only the store writes them, and users may read
+ * them. All have keys of {@code String}.
+ */
+enum SystemMap {
+    LOCKS("kv.locks", String.class),
+    COUNTERS("kv.counters", Long.class),
+    SPLITS("kv.splits", Long.class),
+    LIMITS("kv.limits", Long.class);
+
+    final String mapName;
+    final Class<?> valueType;
+
+    SystemMap(String mapName, Class<?> valueType) {
+        this.mapName = mapName;
+        this.valueType = valueType;
+    }
+
+    /** Returns the system map of this name, or null if there is none. */
+    static @Nullable SystemMap named(String name) {
+        for (SystemMap map : values()) {
+            if (map.mapName.equals(name)) {
+                return map;
+            }
+        }
+        return null;
+    }
+
+    /** Returns the settings of this map. They are exact whatever the default levels of the store are. */
+    <K, V> MapSpec<K, V> spec(Class<K> keys, Class<V> values) {
+        if (!keys.equals(String.class) || !values.equals(valueType)) {
+            throw new MapSpecMismatchException("map '" + mapName + "' is the store's own, with keys of String and"
+                    + " values of " + valueType.getSimpleName() + "; use these types to read it, or take another name");
+        }
+        return MapSpec.of(mapName, keys, values)
+                .atomic()
+                .withConsistency(ConsistencyLevel.QUORUM, ConsistencyLevel.QUORUM);
+    }
+
+    /**
+     * Returns the settings with which a user reads this map.
+     *
+     * @throws IllegalArgumentException if the user asks for anything but a stricter level
+     */
+    <K, V> MapSpec<K, V> specToRead(MapSpec<K, V> asked) {
+        MapSpec<K, V> own = spec(asked.keyType(), asked.valueType());
+        ConsistencyLevel read = asked.readConsistency().orElse(ConsistencyLevel.QUORUM);
+        ConsistencyLevel write = asked.writeConsistency().orElse(ConsistencyLevel.QUORUM);
+        MapSpec<K, V> allowed = own.withConsistency(read, write);
+        MapSpec<K, V> completed = asked.withConsistency(read, write);
+        if (!isGlobalMajority(read)
+                || !isGlobalMajority(write)
+                || asked.sloppyQuorum().orElse(false)
+                || !completed.withSloppyQuorum(false).atomic().equals(allowed.withSloppyQuorum(false))) {
+            throw new IllegalArgumentException("map '" + mapName + "' is the store's own, and its settings are fixed;"
+                    + " open it without settings to read it, or take another name");
+        }
+        return allowed;
+    }
+
+    private static boolean isGlobalMajority(ConsistencyLevel level) {
+        return level.isMajority() && level != ConsistencyLevel.LOCAL_QUORUM;
+    }
+}
