@@ -4,7 +4,11 @@ package io.kvmesh.api;
  * Lets callers of all members together do something so many times in a span of time. Safe for any thread.
  *
  * <p>After a pause as many may begin at once as the limit allows for a whole span; then one follows the other evenly.
- * So within any span at most twice the limit are let through. Times are those of the members' wall clocks.
+ * So within any span at most twice the limit are let through. Time is that of the members' wall clocks; a member whose
+ * clock differs from the majority's goes by the majority's.
+ *
+ * <p>A changed limit of the same name has its new rate at once. It starts with all of its permits if the old limit
+ * needs more than the new span to recover, and otherwise with the part that has recovered.
  *
  * <p>Where one of two members has crashed and there is no witness, calls throw {@link UnavailableException}: see
  * {@link KvSettings#goOnAloneAfter}.

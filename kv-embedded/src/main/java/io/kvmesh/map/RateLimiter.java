@@ -2,40 +2,73 @@ package io.kvmesh.map;
 
 import io.kvmesh.api.KvRateLimiter;
 import io.kvmesh.coordinator.Step;
-import io.kvmesh.runtime.Clock;
+import io.kvmesh.model.HybridClock;
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 
-/** A rate limit in one key of a map. Immutable, safe for any thread. */
+/**
+ * A rate limit by the generic cell rate algorithm. Immutable, safe for any thread.
+ *
+ * <p>The entry is the time at which all permits are available again. Each call that passes moves it by one interval,
+ * and a call is refused if it would move the time more than one span ahead. The entry expires after a span.
+ *
+ * <p>An entry that is further ahead belongs to a limit of the same name with a longer span, or dates from before the
+ * clock was set back. This limit then counts under a key of its own, so it neither waits for that entry nor resets it.
+ */
 public final class RateLimiter implements KvRateLimiter {
-    private final DistributedKvMap<String, Long> passing;
-    private final Clock clock;
+    private final DistributedKvMap<String, Long> limits;
+    private final HybridClock hlc;
     private final String name;
+    private final int permits;
     private final long spanMicros;
     private final long intervalMicros;
 
-    /** @param limits has for each limiter when one more would be let through if callers came evenly, in microseconds */
-    public RateLimiter(DistributedKvMap<String, Long> limits, Clock clock, String name, int permits, Duration span) {
+    private enum Verdict {
+        PASSED,
+        REFUSED,
+        OF_OTHER_LIMIT
+    }
+
+    public RateLimiter(
+            DistributedKvMap<String, Long> limits, HybridClock hlc, String name, int permits, Duration span) {
         Spans.require(span, "span");
         if (permits < 1) {
             throw new IllegalArgumentException(permits + " permits must be at least 1");
         }
-        this.clock = clock;
+        this.limits = limits.withTimeToLive(span);
+        this.hlc = hlc;
         this.name = name;
+        this.permits = permits;
         this.spanMicros = TimeUnit.NANOSECONDS.toMicros(span.toNanos());
         this.intervalMicros = Math.max(1, spanMicros / permits);
-        // After that it tells nothing that a new one would not.
-        this.passing = limits.withTimeToLive(span);
     }
 
     @Override
     public boolean tryAcquire() {
-        return Boolean.TRUE.equals(passing.change(name, reached -> {
-            long nowMicros = clock.wallMicros();
-            long nextMicros = Math.max(nowMicros, reached == null ? 0 : reached);
-            return nextMicros - nowMicros > spanMicros - intervalMicros
-                    ? Step.keep(false)
-                    : passing.write(nextMicros + intervalMicros, true);
-        }));
+        Verdict verdict = limits.change(name, refilled -> {
+            long nowMicros = hlc.nowMicros();
+            return refilled != null && isOutOfReach(refilled, nowMicros)
+                    ? Step.keep(Verdict.OF_OTHER_LIMIT)
+                    : take(refilled == null ? nowMicros : refilled, nowMicros);
+        });
+        if (verdict == Verdict.OF_OTHER_LIMIT) {
+            verdict = limits.change(name + "#" + permits + "/" + spanMicros, refilled -> {
+                long nowMicros = hlc.nowMicros();
+                return take(refilled == null || isOutOfReach(refilled, nowMicros) ? nowMicros : refilled, nowMicros);
+            });
+        }
+        return verdict == Verdict.PASSED;
+    }
+
+    /** Whether this limit cannot have written the time, even on a member whose clock is slightly ahead. */
+    private boolean isOutOfReach(long refilledMicros, long nowMicros) {
+        return refilledMicros - nowMicros > spanMicros + HybridClock.AHEAD_MICROS_MAX;
+    }
+
+    private Step<Verdict> take(long refilledMicros, long nowMicros) {
+        long nextMicros = Math.max(nowMicros, refilledMicros) + intervalMicros;
+        return nextMicros - nowMicros > spanMicros
+                ? Step.keep(Verdict.REFUSED)
+                : limits.write(nextMicros, Verdict.PASSED);
     }
 }

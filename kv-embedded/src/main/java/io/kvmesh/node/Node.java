@@ -71,6 +71,7 @@ public final class Node implements AutoCloseable {
     /** Null in a store that is alone. */
     private final @Nullable Mesh mesh;
 
+    private final HybridClock hlc;
     private final Coordinator coordinator;
     private final MapRegistry maps;
     private final HealthCheck health;
@@ -89,6 +90,7 @@ public final class Node implements AutoCloseable {
         Clock clock = environment.clock();
 
         HybridClock stamps = new HybridClock(clock, engine.timestampMicrosMax());
+        this.hlc = stamps;
         Replica replica = new Replica(engine, new RingFence(), clock, config.cacheBytes());
         Messenger messenger;
         Supplier<ClusterView> view;
@@ -282,7 +284,7 @@ public final class Node implements AutoCloseable {
     }
 
     public KvRateLimiter rateLimiter(String name, int permits, Duration span) {
-        return new RateLimiter(maps.openSystem(SystemMap.LIMITS, Long.class), environment.clock(), name, permits, span);
+        return new RateLimiter(maps.openSystem(SystemMap.LIMITS, Long.class), hlc, name, permits, span);
     }
 
     public Admin admin() {
