@@ -6,35 +6,42 @@ import java.util.Optional;
 /**
  * A lock that one caller holds at a time, over all members of a mesh. Safe for any thread.
  *
- * <p>Who takes it has it for the time of its lease, and may renew that. If the holder dies, or cannot reach a majority
- * of the replicas, others get the lock when the lease is over.
+ * <p>A holder has the lock for the time of its lease, and may renew the lease. If the holder dies, or cannot reach a
+ * majority of the replicas, others get the lock when the lease is over. The lock is not reentrant.
  *
  * <p>A holder that is paused for longer than its lease, as by a garbage collection, does not notice at once that others
- * have the lock by now. No lock can prevent that. So each holder has a <em>token</em>, greater than those of all
- * before: pass it on with whatever the lock protects, and refuse there what comes with a lower token than the last one.
+ * have the lock by now. No lock can prevent that. So each holder has a fencing <em>token</em>, greater than those of
+ * all before: pass it on with whatever the lock protects, and refuse there what comes with a lower token than the last
+ * one. Tokens are not consecutive, and do not fit in an {@code int}.
  *
- * <p>Leases are judged by the wall clocks of members. If these differ, a lease ends that much earlier for others.
+ * <p>Waiters get the lock in about the order of their arrival, over all members. A waiter whose member dies delays the
+ * others by two seconds at most.
+ *
+ * <p>Leases go by the members' wall clocks, as expiry does: a member whose clock differs from the majority's by more
+ * than half a second uses the majority's time, once it has compared the clocks.
  *
  * <p>Where one of two members has crashed and there is no witness, calls throw {@link UnavailableException}: see
  * {@link KvSettings#goOnAloneAfter}.
  */
 public interface KvLock {
     /**
-     * Takes the lock if nobody has it.
+     * Takes the lock if it is free and no other caller waits for it.
      *
-     * @return empty if somebody has it
-     * @throws KvException if too few replicas answer. If its outcome is UNKNOWN the lock may be taken until the lease
-     *     is over
+     * @return empty if another caller holds the lock or waits for it
+     * @throws KvException if too few replicas answer. If its outcome is UNKNOWN, the store tries to release the lock in
+     *     the background. If that fails too, the lock may be taken until the lease is over
      */
     Optional<Hold> tryLock();
 
     /**
-     * Takes the lock as soon as nobody has it.
+     * Waits for the lock. The wait goes on through failures that are {@linkplain KvException#retryable() retryable}. An
+     * attempt that is under way at the timeout is finished first.
      *
-     * @param patience how long to wait at most
-     * @return empty if somebody has it all the time
+     * @param timeout how long to wait
+     * @return empty if other callers held the lock, or were ahead in the queue, until the timeout
+     * @throws KvException if the last attempt failed, the store is closed, or the thread is interrupted
      */
-    Optional<Hold> tryLock(Duration patience);
+    Optional<Hold> tryLock(Duration timeout);
 
     /** A lock that is held. Safe for any thread. */
     interface Hold extends AutoCloseable {
@@ -42,13 +49,19 @@ public interface KvLock {
         long token();
 
         /**
-         * Begins the lease anew.
+         * Restarts the lease.
          *
-         * @return false if somebody else has taken the lock since
+         * @return false if {@link #close} was called or another caller has taken the lock since. It may also be false
+         *     if the lease ended more than ten minutes ago
          */
         boolean renew();
 
-        /** Gives the lock back, if nobody else has taken it since. Idempotent. */
+        /**
+         * Releases the lock, unless another caller has taken it since. Idempotent. It also works on an interrupted
+         * thread, whose interrupt status stays set.
+         *
+         * @throws KvException if too few replicas answer. Call it again then, or let the lease end
+         */
         @Override
         void close();
     }

@@ -15,7 +15,7 @@ import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.coordinator.Coordinator;
 import io.kvmesh.coordinator.CoordinatorContext;
 import io.kvmesh.map.Counter;
-import io.kvmesh.map.LeaseLock;
+import io.kvmesh.map.Locks;
 import io.kvmesh.map.PlainMap;
 import io.kvmesh.map.RateLimiter;
 import io.kvmesh.map.SplitCounter;
@@ -74,6 +74,7 @@ public final class Node implements AutoCloseable {
     private final HybridClock hlc;
     private final Coordinator coordinator;
     private final MapRegistry maps;
+    private final Locks locks;
     private final HealthCheck health;
     private final NodeAdmin admin;
 
@@ -136,6 +137,7 @@ public final class Node implements AutoCloseable {
                 stamps,
                 partitioner,
                 closed::get);
+        locks = newLocks(new LockMembers(view, messenger));
         health = new HealthCheck(config, engine, environment.scheduler(), mesh, closed::get);
         admin = new NodeAdmin(
                 engine,
@@ -148,6 +150,14 @@ public final class Node implements AutoCloseable {
         MemberMetrics measured = new MemberMetrics(admin, view, mesh, coordinator, meters, clock);
         monitor = config.metrics() ? new Monitor(config, environment, measured, health::onAlerts) : null;
         figures = new MeshFigures(environment, view, mesh == null ? null : mesh.messenger(), this::ownFigures);
+    }
+
+    private Locks newLocks(Locks.Members members) {
+        Locks.Maps system = new Locks.Maps(
+                () -> maps.openSystem(SystemMap.LOCKS, String.class),
+                () -> maps.openSystem(SystemMap.TOKENS, Long.class),
+                () -> maps.openSystem(SystemMap.WAITERS, String.class));
+        return new Locks(system, members, environment.clock(), hlc, environment.blocking(), environment.scheduler());
     }
 
     private List<Metric> metrics() {
@@ -271,8 +281,7 @@ public final class Node implements AutoCloseable {
     }
 
     public KvLock lock(String name, Duration lease) {
-        return new LeaseLock(
-                maps.openSystem(SystemMap.LOCKS, String.class), environment.clock(), environment.blocking(), name, lease);
+        return locks.lock(name, lease);
     }
 
     public KvCounter counter(String name) {
@@ -339,6 +348,9 @@ public final class Node implements AutoCloseable {
                     .job(Lane.CONTROL, "learning of maps", AGREEMENTS_LOOK_NANOS, this::refreshMaps)
                     .runAfter(AGREEMENTS_LOOK_NANOS);
             mesh.awaitReads();
+        }
+        if (maps.isStored(SystemMap.LOCKS)) {
+            locks.startSweeping();
         }
         if (monitor != null) {
             monitor.start();

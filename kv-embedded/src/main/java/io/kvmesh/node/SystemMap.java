@@ -11,6 +11,8 @@ import org.jspecify.annotations.Nullable;
  */
 enum SystemMap {
     LOCKS("kv.locks", String.class),
+    TOKENS("kv.tokens", Long.class),
+    WAITERS("kv.waiters", String.class),
     COUNTERS("kv.counters", Long.class),
     SPLITS("kv.splits", Long.class),
     LIMITS("kv.limits", Long.class);

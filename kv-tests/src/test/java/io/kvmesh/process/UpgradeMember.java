@@ -3,6 +3,7 @@ package io.kvmesh.process;
 import io.kvmesh.KvStore;
 import io.kvmesh.api.KeyRange;
 import io.kvmesh.api.KvException.Outcome;
+import io.kvmesh.api.KvLock;
 import io.kvmesh.api.KvMap;
 import io.kvmesh.api.WriteTimeoutException;
 import io.kvmesh.testkit.process.SharedKeyCallers;
@@ -16,8 +17,10 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.locks.LockSupport;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -28,6 +31,7 @@ final class UpgradeMember {
     private static final String KEY_PREFIX = "key";
     private static final Queue<String> FAULTS = new ConcurrentLinkedQueue<>();
     private static final AtomicLong CALLS = new AtomicLong();
+    private static final AtomicLong LOCKS = new AtomicLong();
 
     private UpgradeMember() {}
 
@@ -58,12 +62,18 @@ final class UpgradeMember {
             KvMap<String, Long> map = store.map("m", String.class, Long.class);
             Thread caller = new Thread(() -> call(map, arguments[1], stops));
             caller.start();
+            Thread locker = new Thread(() -> lock(store, map, stops));
+            locker.start();
             SharedKeyCallers shared = new SharedKeyCallers(store, lines::println, UpgradeMember::onSharedFailure);
             shared.start(name, KEY_PREFIX, Duration.ofMillis(1));
             for (String line = in.readLine(); line != null; line = in.readLine()) {
                 System.out.println("= "
                         + switch (line) {
-                            case "ready" -> store.admin().isSafe() && CALLS.get() >= 300 && shared.returned() >= 300;
+                            case "ready" ->
+                                store.admin().isSafe()
+                                        && CALLS.get() >= 300
+                                        && shared.returned() >= 300
+                                        && LOCKS.get() >= 3;
                             case "pause" -> {
                                 shared.stop();
                                 yield true;
@@ -79,6 +89,7 @@ final class UpgradeMember {
             }
             stops.set(true);
             caller.join();
+            locker.join();
             shared.stop();
             System.out.println("= " + map.get("count " + arguments[1]) + " " + CALLS + " " + FAULTS);
         }
@@ -114,6 +125,28 @@ final class UpgradeMember {
                 FAULTS.add(e.toString());
                 CALLS.addAndGet(300);
             }
+        }
+    }
+
+    /** Each token of the shared lock must be above all that members of either library have published before. */
+    private static void lock(KvStore store, KvMap<String, Long> map, AtomicBoolean stops) {
+        KvLock lock = store.lock("shared", Duration.ofSeconds(2));
+        while (!stops.get()) {
+            try {
+                long published = map.getOrDefault("token", 0L);
+                lock.tryLock(Duration.ofMillis(200)).ifPresent(hold -> {
+                    try (hold) {
+                        LOCKS.incrementAndGet();
+                        if (hold.token() <= published) {
+                            throw new IllegalStateException("token " + hold.token() + " follows " + published);
+                        }
+                        map.merge("token", hold.token(), Math::max);
+                    }
+                });
+            } catch (RuntimeException e) {
+                onSharedFailure(e);
+            }
+            LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(100));
         }
     }
 

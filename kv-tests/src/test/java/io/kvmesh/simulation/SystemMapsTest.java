@@ -66,7 +66,7 @@ class SystemMapsTest {
         store.splitKey("a").add(1);
         assertThat(store.rateLimiter("a", 1, LEASE).tryAcquire()).isTrue();
         assertThat(store.maps()).isEmpty();
-        for (String name : List.of("kv.locks", "kv.counters", "kv.splits", "kv.limits")) {
+        for (String name : List.of("kv.locks", "kv.tokens", "kv.waiters", "kv.counters", "kv.splits", "kv.limits")) {
             assertThatIllegalArgumentException().isThrownBy(() -> store.drop(name));
         }
         assertThat(store.lock("a", LEASE).tryLock()).isEmpty();

@@ -36,6 +36,7 @@ class JobFailuresTest {
             "comparing clocks",
             "comparing replicas",
             "comparing this member with others",
+            "deleting free locks",
             "ending calls whose time is over",
             "fetching partitions",
             "flushing memtables",
@@ -195,6 +196,7 @@ class JobFailuresTest {
         cluster.runUntil("replicas are compared", repair::isDone, LIMIT);
         assertThat(repair.join().problems()).isEmpty();
 
+        cluster.member(1).store().lock("door", LIMIT).tryLock().orElseThrow().close();
         missWritesAndMergeTables();
         outrunAndFillADisk();
         cluster.member(2).kill();

@@ -3,8 +3,9 @@ package io.kvmesh.testkit.process;
 import io.kvmesh.testkit.process.WriteScript.Operation;
 import java.util.ArrayList;
 import java.util.Arrays;
-import java.util.BitSet;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
 import java.util.stream.LongStream;
 
 /**
@@ -29,7 +30,7 @@ public final class Ledger {
     private final long[] counted = new long[WriteScript.COUNTERS];
 
     /** Which tokens came with the shared lock. */
-    private final BitSet tokens = new BitSet();
+    private final Set<Long> tokens = new HashSet<>();
 
     private long tokenWritten;
     private final List<String> faults = new ArrayList<>();
@@ -64,7 +65,7 @@ public final class Ledger {
             case "+" -> begun[Integer.parseInt(words[1])]++;
             case "=" -> counted[Integer.parseInt(words[1])]++;
             case "c" -> onSum(Integer.parseInt(words[1]), Long.parseLong(words[2]));
-            case "t" -> onToken(Integer.parseInt(words[1]));
+            case "t" -> onToken(Long.parseLong(words[1]));
             case "w" -> tokenWritten = Math.max(tokenWritten, Long.parseLong(words[1]));
             case "l" -> onTokenRead(Long.parseLong(words[1]));
             case "u" -> {
@@ -182,11 +183,10 @@ public final class Ledger {
         }
     }
 
-    private void onToken(int token) {
-        if (tokens.get(token)) {
+    private void onToken(long token) {
+        if (!tokens.add(token)) {
             wrong("token " + token + " of the shared lock was given twice");
         }
-        tokens.set(token);
     }
 
     private void onTokenRead(long token) {
@@ -199,7 +199,7 @@ public final class Ledger {
 
     /** How often somebody got the shared lock. */
     public synchronized int locks() {
-        return tokens.cardinality();
+        return tokens.size();
     }
 
     /** How many increments of shared numbers were acknowledged. */

@@ -1,0 +1,36 @@
+package io.kvmesh.node;
+
+import io.kvmesh.map.Locks;
+import io.kvmesh.membership.ClusterView;
+import io.kvmesh.transport.Messenger;
+import java.util.function.Supplier;
+
+/** Tells locks which members share them. Immutable, safe for any thread. */
+record LockMembers(Supplier<ClusterView> view, Messenger messenger) implements Locks.Members {
+    /** The first protocol version whose members read the floor of fencing tokens. */
+    private static final int FLOOR_VERSION = 6;
+
+    @Override
+    public String ownId() {
+        return view.get().self().toString();
+    }
+
+    @Override
+    public int ownRank() {
+        ClusterView current = view.get();
+        return current.members().headMap(current.self()).size();
+    }
+
+    @Override
+    public int count() {
+        return view.get().members().size();
+    }
+
+    /** A member without a session has no known version. */
+    @Override
+    public boolean allKnowTheFloor() {
+        ClusterView current = view.get();
+        return current.members().keySet().stream()
+                .allMatch(node -> node.equals(current.self()) || messenger.versionWith(node) >= FLOOR_VERSION);
+    }
+}
