@@ -9,8 +9,10 @@ import org.jspecify.annotations.Nullable;
  * Calls of a map that are made together, and each have a result or an error of their own. Many are under way at once,
  * so a batch does not wait for each call in turn.
  *
- * <p>Not guaranteed: that they take effect at once or in their order, also where two of them name one key. Each does
- * what the method of {@link KvMap} with its name does. Functions run in a thread of the store.
+ * <p>Calls that name one key take effect in the order in which they were added, unless the outcome of one is unknown.
+ * Each does what the method of {@link KvMap} with its name does. Functions run in a thread of the store.
+ *
+ * <p>Not guaranteed: that the calls take effect at once, or that those of different keys keep their order.
  *
  * <p>Not safe for several threads. A batch that was run can be run again, and makes all its calls once more.
  */

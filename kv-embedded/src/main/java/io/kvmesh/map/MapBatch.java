@@ -2,17 +2,22 @@ package io.kvmesh.map;
 
 import io.kvmesh.api.KvBatch;
 import io.kvmesh.api.KvException;
+import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.api.StoreException;
 import io.kvmesh.coordinator.Operation;
 import io.kvmesh.coordinator.Update;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
-import java.util.Objects;
+import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BiFunction;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -21,6 +26,9 @@ import org.jspecify.annotations.Nullable;
 final class MapBatch<K, V> implements KvBatch<K, V> {
     /** The size of a call whose value is not known before it is read. */
     private static final int AS_READ = -1;
+
+    /** How many errors a failed call for many keys tells of. Each has a stack trace, and there can be millions. */
+    private static final int ERRORS_MAX = 16;
 
     private final MapState<K, V> state;
     private final Levels levels;
@@ -36,14 +44,31 @@ final class MapBatch<K, V> implements KvBatch<K, V> {
         this.steps = new MapSteps<>(state, levels);
     }
 
+    /** Calls of one key are under way together only if they are all reads, or all merges, which queue in order. */
+    private enum Kind {
+        READ,
+        MERGE,
+        OTHER
+    }
+
     /** One call, which may be made several times. Immutable. */
     private final class Call<R> {
         private final K key;
+        private final Key storageKey;
+        private final Kind kind;
         private final int bytes;
         private final Supplier<? extends Operation<R>> beginning;
         private final Function<@Nullable R, @Nullable V> result;
 
-        Call(K key, int bytes, Supplier<? extends Operation<R>> beginning, Function<@Nullable R, @Nullable V> result) {
+        Call(
+                K key,
+                Key storageKey,
+                Kind kind,
+                int bytes,
+                Supplier<? extends Operation<R>> beginning,
+                Function<@Nullable R, @Nullable V> result) {
+            this.storageKey = storageKey;
+            this.kind = kind;
             this.bytes = bytes;
             this.key = key;
             this.beginning = beginning;
@@ -89,35 +114,35 @@ final class MapBatch<K, V> implements KvBatch<K, V> {
         }
     }
 
-    private <R> KvBatch<K, V> add(
-            K key, int bytes, Supplier<? extends Operation<R>> beginning, Function<@Nullable R, @Nullable V> result) {
-        calls.add(new Call<>(key, bytes, beginning, result));
+    private KvBatch<K, V> add(Call<?> call) {
+        calls.add(call);
         return this;
     }
 
     @Override
     public KvBatch<K, V> get(K key) {
-        Key storageKey = state.key(key);
-        return add(
-                key,
-                AS_READ,
-                () -> state.readAsync(storageKey, levels.read(), state.deadlineFromNow()),
-                cell -> state.found(read(storageKey, cell)));
+        return read(key, state::found);
     }
 
-    private @Nullable Cell read(Key key, @Nullable Cell cell) {
+    private KvBatch<K, V> read(K key, Function<@Nullable Cell, @Nullable V> decoder) {
+        Key storageKey = state.key(key);
+        return add(new Call<Cell>(
+                key,
+                storageKey,
+                Kind.READ,
+                AS_READ,
+                () -> state.readAsync(storageKey, levels.read(), state.deadlineFromNow()),
+                cell -> decoder.apply(noteRead(storageKey, cell))));
+    }
+
+    private @Nullable Cell noteRead(Key key, @Nullable Cell cell) {
         state.readBytes = readBytesMax.accumulateAndGet(cell == null ? 0 : cell.value().length, Math::max);
         return state.used(key, cell);
     }
 
     /** As {@link #get}, with nothing for a value that cannot be decoded. */
     void getIfPossible(K key) {
-        Key storageKey = state.key(key);
-        add(
-                key,
-                AS_READ,
-                () -> state.readAsync(storageKey, levels.read(), state.deadlineFromNow()),
-                cell -> state.decodeIfPossible(read(storageKey, cell)));
+        read(key, state::decodeIfPossible);
     }
 
     @Override
@@ -131,31 +156,35 @@ final class MapBatch<K, V> implements KvBatch<K, V> {
     }
 
     private KvBatch<K, V> write(Key storageKey, K key, byte @Nullable [] encoded) {
-        return add(
+        return add(new Call<Void>(
                 key,
+                storageKey,
+                Kind.OTHER,
                 storageKey.length() + (encoded == null ? 0 : encoded.length),
                 () -> state.write(storageKey, encoded, levels, state.deadlineFromNow()),
-                done -> null);
+                done -> null));
     }
 
     @Override
     public KvBatch<K, V> putIfAbsent(K key, V value) {
         byte[] encoded = state.encodeValue(value);
-        return change(key, encoded.length, steps.putIfAbsent(encoded));
+        return change(key, Kind.OTHER, encoded.length, steps.putIfAbsent(encoded));
     }
 
     @Override
     public KvBatch<K, V> merge(K key, V value, BiFunction<? super V, ? super V, ? extends @Nullable V> function) {
-        return change(key, state.encodeValue(value).length, steps.merge(value, function));
+        return change(key, Kind.MERGE, state.encodeValue(value).length, steps.merge(value, function));
     }
 
-    private KvBatch<K, V> change(K key, int bytes, Update<V> step) {
+    private KvBatch<K, V> change(K key, Kind kind, int bytes, Update<V> step) {
         Key storageKey = state.key(key);
-        return add(
+        return add(new Call<V>(
                 key,
+                storageKey,
+                kind,
                 bytes,
                 () -> state.changeAsync(storageKey, levels.read(), state.conditional(levels), step),
-                result -> result);
+                result -> result));
     }
 
     @Override
@@ -169,6 +198,7 @@ final class MapBatch<K, V> implements KvBatch<K, V> {
             } catch (KvException e) {
                 window.forEach(call -> results.add(call.failed(e)));
             }
+            failRestIfClosed(calls, results.size(), results.get(results.size() - 1), results::add);
         }
         return results;
     }
@@ -183,14 +213,29 @@ final class MapBatch<K, V> implements KvBatch<K, V> {
     private List<Call<?>> window(List<Call<?>> all, int from) {
         int to = from;
         long bytes = 0;
+        Map<Key, Kind> kinds = new HashMap<>();
         while (to < all.size()) {
-            bytes += bytesOf(all.get(to));
-            if (!state.bulk().fitsWindow(to - from + 1, bytes)) {
+            Call<?> call = all.get(to);
+            bytes += bytesOf(call);
+            Kind earlier = kinds.put(call.storageKey, call.kind);
+            boolean mustWait = earlier != null && (earlier != call.kind || earlier == Kind.OTHER);
+            if (mustWait || !state.bulk().fitsWindow(to - from + 1, bytes)) {
                 break;
             }
             to++;
         }
         return all.subList(from, to);
+    }
+
+    /** Gives the calls from one on a shared error if the last result shows that the store is closed. */
+    private boolean failRestIfClosed(List<Call<?>> all, int from, Result<K, V> last, Consumer<Result<K, V>> results) {
+        if (!(last.error() instanceof StoreClosedException closed) || closed.outcome() == KvException.Outcome.UNKNOWN) {
+            return false;
+        }
+        KvException shared =
+                new StoreClosedException("a call of map '" + state.name() + "' was not made: the store is closed");
+        all.subList(from, all.size()).forEach(call -> results.accept(call.failed(shared)));
+        return true;
     }
 
     private int bytesOf(Call<?> call) {
@@ -199,47 +244,91 @@ final class MapBatch<K, V> implements KvBatch<K, V> {
 
     @Override
     public CompletableFuture<List<Result<K, V>>> runAsync() {
-        return runAsync(List.copyOf(calls), 0, new ArrayList<>(calls.size()));
+        List<Result<K, V>> results = new ArrayList<>(calls.size());
+        return new AsyncRun(results::add).start().thenApply(done -> results);
     }
 
     /**
-     * As {@link #runAsync}, but once all have ended the future fails if a call did: with the first error, which has the
+     * As {@link #runAsync}, but once all have ended the future fails if a call did: with the first error, which has some
      * others as suppressed ones.
      */
     @SuppressWarnings("FutureReturnValueIgnored") // it tells what the future does that is returned
     <T extends @Nullable Object> CompletableFuture<T> runOrFail(Function<List<Result<K, V>>, T> collector) {
         // Not a stage that depends on another one: it would wrap the error.
         CompletableFuture<T> whole = new CompletableFuture<>();
-        runAsync().whenComplete((results, failure) -> {
-            if (results == null) {
-                whole.completeExceptionally(failure);
-                return;
+        List<Result<K, V>> results = new ArrayList<>();
+        Set<KvException> errors = new LinkedHashSet<>();
+        Consumer<Result<K, V>> sink = result -> {
+            if (result.error() == null) {
+                results.add(result);
+            } else if (errors.size() < ERRORS_MAX) {
+                errors.add(result.error());
             }
-            List<KvException> errors = results.stream()
-                    .map(Result::error)
-                    .filter(Objects::nonNull)
-                    .distinct()
-                    .toList();
-            if (errors.isEmpty()) {
+        };
+        new AsyncRun(sink).start().whenComplete((done, failure) -> {
+            if (failure != null) {
+                whole.completeExceptionally(failure);
+            } else if (errors.isEmpty()) {
                 whole.complete(collector.apply(results));
             } else {
-                errors.stream().skip(1).forEach(errors.get(0)::addSuppressed);
-                whole.completeExceptionally(errors.get(0));
+                KvException first = errors.iterator().next();
+                errors.stream().skip(1).forEach(first::addSuppressed);
+                whole.completeExceptionally(first);
             }
         });
         return whole;
     }
 
-    private CompletableFuture<List<Result<K, V>>> runAsync(List<Call<?>> all, int from, List<Result<K, V>> results) {
-        if (from >= all.size()) {
-            return CompletableFuture.completedFuture(results);
+    /** Makes the calls window by window. One thread at a time works on it. */
+    private final class AsyncRun {
+        private final List<Call<?>> all = List.copyOf(calls);
+        private final Consumer<Result<K, V>> results;
+        private final CompletableFuture<@Nullable Void> done = new CompletableFuture<>();
+        private List<CompletableFuture<Result<K, V>>> underWay = List.of();
+        private int begun;
+
+        AsyncRun(Consumer<Result<K, V>> results) {
+            this.results = results;
         }
-        List<Call<?>> window = window(all, from);
-        List<CompletableFuture<Result<K, V>>> begun = new ArrayList<>();
-        state.bulk().begin(() -> window.forEach(call -> begun.add(call.beginAsync())));
-        return CompletableFuture.allOf(begun.toArray(CompletableFuture[]::new)).thenCompose(done -> {
-            begun.forEach(each -> results.add(each.join()));
-            return runAsync(all, from + window.size(), results);
-        });
+
+        CompletableFuture<@Nullable Void> start() {
+            proceed();
+            return done;
+        }
+
+        /** A loop, since windows that end at once would overflow the stack of a chain of futures. */
+        @SuppressWarnings("FutureReturnValueIgnored") // the callback throws nothing
+        private void proceed() {
+            try {
+                while (collect()) {
+                    CompletableFuture<Void> ended = beginWindow();
+                    if (!ended.isDone()) {
+                        ended.whenComplete((nothing, failure) -> proceed());
+                        return;
+                    }
+                }
+                done.complete(null);
+            } catch (RuntimeException | Error e) {
+                done.completeExceptionally(e);
+            }
+        }
+
+        /** Takes the results of the window that has ended, and returns whether calls are left. */
+        private boolean collect() {
+            underWay.forEach(each -> results.accept(each.join()));
+            boolean isClosed = !underWay.isEmpty()
+                    && failRestIfClosed(
+                            all, begun, underWay.get(underWay.size() - 1).join(), results);
+            return !isClosed && begun < all.size();
+        }
+
+        private CompletableFuture<Void> beginWindow() {
+            List<Call<?>> window = window(all, begun);
+            List<CompletableFuture<Result<K, V>>> futures = new ArrayList<>(window.size());
+            begun += window.size();
+            underWay = futures;
+            state.bulk().begin(() -> window.forEach(call -> futures.add(call.beginAsync())));
+            return CompletableFuture.allOf(futures.toArray(CompletableFuture[]::new));
+        }
     }
 }
