@@ -55,7 +55,7 @@ final class LoneScan implements MapScan {
         }
         long nowMicros = context.stamps().nowMicros();
         int bytes = 0;
-        next = null;
+        Key behind = null;
         try (CellCursor cursor = context.engine().scan(map, from, null)) {
             while (cursor.next()) {
                 if (!cursor.isLive(nowMicros)) {
@@ -66,11 +66,12 @@ final class LoneScan implements MapScan {
                 page.add(found);
                 bytes += key.length() + found.cell().value().length;
                 if (page.size() >= pageRecordsMax || bytes >= PAGE_BYTES_MAX) {
-                    next = KeySpan.after(key);
+                    behind = KeySpan.after(key);
                     break;
                 }
             }
         }
+        next = behind;
         pageRecordsMax = Math.min(PAGE_RECORDS_MAX, 4 * pageRecordsMax);
         return page;
     }

@@ -58,9 +58,9 @@ final class MeshScan implements MapScan {
             PageLoad load = load(Want.COUNT, COUNTED_MAX, partitionEnd);
             if (load.doubtful().isEmpty()) {
                 count += PageReader.pageOf(load).count();
+                next = PageReader.pageOf(load).next();
             } else {
                 // Counts say nothing about keys: the span is gone through once more, key by key.
-                next = from;
                 count += found(Want.KEYS, partitionEnd).size();
             }
         }
@@ -79,15 +79,18 @@ final class MeshScan implements MapScan {
 
     private List<Found> found(Want want, int partitionEnd) {
         PageLoad load = load(want, pageBytes, partitionEnd);
-        return reader.found(
+        List<Found> found = reader.found(
                 List.of(load),
                 Comparator.naturalOrder(),
                 null,
                 want,
                 context.stamps().nowMicros() - lagMicros);
+        // Only now, since the reads of keys on which replicas differ can fail, and the caller may try again.
+        next = PageReader.pageOf(load).next();
+        return found;
     }
 
-    /** Reads a page that ends with some partition at the latest, and moves behind it. */
+    /** Reads a page that ends with some partition at the latest. */
     private PageLoad load(Want want, int max, int partitionEnd) {
         Key from = Objects.requireNonNull(next);
         long nowMicros = context.stamps().nowMicros() - lagMicros;
@@ -95,9 +98,7 @@ final class MeshScan implements MapScan {
             KeySpan span = new KeySpan(from, endOfRun(round.view(), from.partition(), partitionEnd));
             return List.of(new Question(round.replicas(from.partition()), new SpanRequest(span, want, max, nowMicros)));
         };
-        PageLoad load = reader.load(one, false).get(0);
-        next = PageReader.pageOf(load).next();
-        return load;
+        return reader.load(one, false).get(0);
     }
 
     /** The first key of the next partition that other replicas hold, or that is the end; null if there is none. */

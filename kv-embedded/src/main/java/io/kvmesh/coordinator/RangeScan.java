@@ -19,6 +19,7 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.HashMap;
+import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -125,14 +126,21 @@ public final class RangeScan {
         long togetherMax = Math.min(READ_TOGETHER_MAX, 1 + PAGE_BYTES_MAX / (1 + valueBytes));
         List<Found> page = new ArrayList<>();
         long bytes = 0;
-        while (!listed.isEmpty() && bytes < PAGE_BYTES_MAX) {
+        int taken = 0;
+        Iterator<Found> keys = listed.iterator();
+        while (keys.hasNext() && bytes < PAGE_BYTES_MAX) {
             List<Found> some = new ArrayList<>();
-            while (!listed.isEmpty() && some.size() < togetherMax) {
-                some.add(listed.remove());
+            while (keys.hasNext() && some.size() < togetherMax) {
+                some.add(keys.next());
             }
+            taken += some.size();
             some = readTogether(some);
             page.addAll(some);
             bytes += valueBytes(some);
+        }
+        // Only now, since a read can fail, and the caller may try again.
+        for (int i = 0; i < taken; i++) {
+            listed.remove();
         }
         return page;
     }

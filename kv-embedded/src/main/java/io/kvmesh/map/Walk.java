@@ -23,7 +23,7 @@ class Walk<T> implements Iterator<T> {
     private @Nullable Key lastKey;
 
     /**
-     * @param pages gives the next page, an empty one at the end
+     * @param pages gives the next page, an empty one at the end. After an error it gives the page that has failed
      * @param reader what is shown of a key; null for one that is not shown
      */
     Walk(MapState<?, ?> state, Supplier<List<Found>> pages, Function<Found, @Nullable T> reader) {
@@ -38,9 +38,9 @@ class Walk<T> implements Iterator<T> {
             if (nextIndex == page.size()) {
                 // The last page is let go of before the next one is read.
                 page = List.of();
+                nextIndex = 0;
                 state.requireOpen();
                 page = pages.get();
-                nextIndex = 0;
                 ended = page.isEmpty();
                 if (ended) {
                     // A map that was dropped meanwhile is empty, which must not look like the end of what it had.
