@@ -5,6 +5,8 @@ import io.kvmesh.api.KvException;
 import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.api.StoreReadOnlyException;
 import io.kvmesh.api.WriteTimeoutException;
+import io.kvmesh.codec.KeyText;
+import io.kvmesh.model.Key;
 import io.kvmesh.model.KeyOfMap;
 import io.kvmesh.model.MapDescriptor;
 
@@ -72,7 +74,12 @@ abstract class KeyOperation<R> extends Operation<R> {
     }
 
     private String describe() {
-        return "key " + key.key() + " of map '" + map.name() + "'" + (isBlind() ? " at " + level : "");
+        return describe(map, key.key()) + (isBlind() ? " at " + level : "");
+    }
+
+    /** Names a key in an error. */
+    static String describe(MapDescriptor map, Key key) {
+        return "key " + KeyText.of(map.keyCodec(), key.userKey()) + " of map '" + map.name() + "'";
     }
 
     /** A caller sees its own write, also where this member stores no copy of it. */

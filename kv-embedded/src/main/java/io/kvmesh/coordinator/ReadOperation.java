@@ -162,7 +162,7 @@ public final class ReadOperation extends Operation<Cell> {
     }
 
     private String describe() {
-        return "key " + key + " of map '" + map.name() + "' at " + level;
+        return KeyOperation.describe(map, key) + " at " + level;
     }
 
     /** Whether a value has expired. That depends on the clock, so it is not cached. */
