@@ -5,6 +5,7 @@ import io.kvmesh.api.KeyRange;
 import io.kvmesh.api.KvException.Outcome;
 import io.kvmesh.api.KvLock;
 import io.kvmesh.api.KvMap;
+import io.kvmesh.api.ReadTimeoutException;
 import io.kvmesh.api.WriteTimeoutException;
 import io.kvmesh.testkit.process.SharedKeyCallers;
 import java.io.BufferedReader;
@@ -21,6 +22,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -62,9 +64,10 @@ final class UpgradeMember {
             KvMap<String, Long> map = store.map("m", String.class, Long.class);
             Thread caller = new Thread(() -> call(map, arguments[1], stops));
             caller.start();
-            Thread locker = new Thread(() -> lock(store, map, stops));
+            Consumer<RuntimeException> onFailure = failure -> onSharedFailure(isPresent, failure);
+            Thread locker = new Thread(() -> lock(store, map, stops, onFailure));
             locker.start();
-            SharedKeyCallers shared = new SharedKeyCallers(store, lines::println, UpgradeMember::onSharedFailure);
+            SharedKeyCallers shared = new SharedKeyCallers(store, lines::println, onFailure);
             shared.start(name, KEY_PREFIX, Duration.ofMillis(1));
             for (String line = in.readLine(); line != null; line = in.readLine()) {
                 System.out.println("= "
@@ -95,9 +98,16 @@ final class UpgradeMember {
         }
     }
 
-    /** While versions are mixed, a contended write may end with an unknown outcome. No other failure is allowed. */
-    private static void onSharedFailure(RuntimeException failure) {
-        if (!(failure instanceof WriteTimeoutException timeout && timeout.outcome() == Outcome.UNKNOWN)) {
+    /**
+     * While versions are mixed, a contended write may end with an unknown outcome. The previous library gives up a read
+     * for the same reason, when it has to repair the key. No other failure is allowed.
+     */
+    private static void onSharedFailure(boolean isPresent, RuntimeException failure) {
+        boolean isUnknown = failure instanceof WriteTimeoutException timeout && timeout.outcome() == Outcome.UNKNOWN;
+        boolean isUnknownRepair = !isPresent
+                && failure instanceof ReadTimeoutException
+                && String.valueOf(failure.getMessage()).contains("replicas do not remember");
+        if (!isUnknown && !isUnknownRepair) {
             FAULTS.add(failure.toString());
             CALLS.addAndGet(300);
         }
@@ -129,7 +139,8 @@ final class UpgradeMember {
     }
 
     /** Each token of the shared lock must be above all that members of either library have published before. */
-    private static void lock(KvStore store, KvMap<String, Long> map, AtomicBoolean stops) {
+    private static void lock(
+            KvStore store, KvMap<String, Long> map, AtomicBoolean stops, Consumer<RuntimeException> onFailure) {
         KvLock lock = store.lock("shared", Duration.ofSeconds(2));
         while (!stops.get()) {
             try {
@@ -144,7 +155,7 @@ final class UpgradeMember {
                     }
                 });
             } catch (RuntimeException e) {
-                onSharedFailure(e);
+                onFailure.accept(e);
             }
             LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(100));
         }
