@@ -31,7 +31,11 @@ public record TypeSignature(String name, List<TypeSignature> arguments) {
         arguments.forEach(argument -> argument.writeTo(out));
     }
 
-    /** @throws MalformedBytesException if the bytes are not what {@link #writeTo} wrote */
+    /**
+     * Reads a signature.
+     *
+     * @throws MalformedBytesException if the bytes are not what {@link #writeTo} wrote
+     */
     public static TypeSignature read(ByteReader in) {
         return read(in, 0);
     }

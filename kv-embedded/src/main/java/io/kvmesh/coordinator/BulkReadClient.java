@@ -25,7 +25,7 @@ record BulkReadClient(CoordinatorContext context, MapDescriptor map, RingEpoch e
     interface Listener<T> {
         void onReply(NodeId from, T reply);
 
-        /** @param reason follows the member's name: "is not connected" */
+        /** Tells why a replica gives no reply, in words that follow its name: "is not connected". */
         void onFailure(NodeId from, String reason);
     }
 

@@ -11,6 +11,7 @@ import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.function.IntFunction;
 import java.util.stream.IntStream;
@@ -108,7 +109,7 @@ class MapEqualityTest {
     void anObjectWithoutAnEncodingMatchesNothing() {
         KvMap<byte[], Object[]> map = store.map("rows", byte[].class, Object[].class);
         map.set(bytes(0), new Object[] {1});
-        assertThat(map.remove(bytes(0), new Object[] {new StringBuilder()})).isFalse();
+        assertThat(map.remove(bytes(0), new Object[] {new Object()})).isFalse();
         assertThat(map.keySet().removeAll(List.<Object>of("text", 1))).isFalse();
         assertThat(map.values().removeAll(List.<Object>of("text", 1))).isFalse();
     }
@@ -127,7 +128,10 @@ class MapEqualityTest {
         assertThat(map.async().replace(last, value.apply(1), value.apply(2)).join())
                 .isTrue();
         assertThat(map.remove(last, value.apply(1))).isFalse();
-        assertThat(map.async().remove(last, map.get(last)).join()).isTrue();
+        assertThat(map.async()
+                        .remove(last, Objects.requireNonNull(map.get(last)))
+                        .join())
+                .isTrue();
         assertThat(map).isEmpty();
     }
 

@@ -9,6 +9,7 @@ import io.kvmesh.api.KvMap;
 import io.kvmesh.api.RepairResult;
 import io.kvmesh.testkit.SimCluster;
 import java.time.Duration;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -101,7 +102,8 @@ class CopiesBelowTheFloorTest {
     }
 
     private String ownVersion(int member) {
-        return map(member).with(ConsistencyLevel.ONE).getVersioned("k").version();
+        return Objects.requireNonNull(map(member).with(ConsistencyLevel.ONE).getVersioned("k"))
+                .version();
     }
 
     private RepairResult repair(int member) {
@@ -112,7 +114,7 @@ class CopiesBelowTheFloorTest {
     }
 
     private String own(int member) {
-        return map(member).with(ConsistencyLevel.ONE).get("k");
+        return Objects.requireNonNull(map(member).with(ConsistencyLevel.ONE).get("k"));
     }
 
     private KvMap<String, String> map(int member) {

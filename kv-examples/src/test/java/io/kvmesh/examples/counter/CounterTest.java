@@ -21,9 +21,9 @@ class CounterTest {
     private int begun;
     private int acknowledged;
 
+    @Tag("slow")
     // docs: kvsim
     @KvSim(members = 3, seeds = 10)
-    @Tag("slow")
     void noVisitIsLostWhileMembersAreCutOffAndKilled(SimCluster cluster) {
         for (SimMember member : cluster.members()) {
             member.run("visitor", () -> visit(member));
@@ -66,10 +66,10 @@ class CounterTest {
     }
     // docs: end
 
+    @Tag("slow")
     // docs: kvcluster
     @Test
     @KvCluster(members = 3)
-    @Tag("slow")
     void visitsAreCountedByRealMembersToo(RealCluster cluster) {
         KvMap<String, Long> here = cluster.member(0).store().map("visits", String.class, Long.class);
         KvMap<String, Long> there = cluster.member(1).store().map("visits", String.class, Long.class);
