@@ -153,7 +153,7 @@ final class Entries {
             if (result.text("status").equals("not_found")) {
                 throw new Failure(Failure.NO, "map '" + map + "' has no key '" + key + "'");
             }
-            output.result(result.plain(), () -> output.line(output.shown(result.at("value"))));
+            output.result(result.plain(), () -> output.value(output.shown(result.at("value"))));
             return 0;
         }
     }

@@ -12,6 +12,7 @@ import java.io.PrintWriter;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.AccessDeniedException;
+import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.List;
@@ -23,6 +24,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.ParameterException;
+import picocli.CommandLine.ParseResult;
 import picocli.CommandLine.ScopeType;
 
 /** The entry of {@code kv.jar}: which verbs there are, and how errors are told. */
@@ -75,7 +77,15 @@ public final class Kv {
             description = "Show this help.")
     boolean help;
 
-    private Kv() {}
+    @Option(names = "--version", versionHelp = true, description = "Show the version.")
+    boolean version;
+
+    /** Whether standard output is a terminal, which control characters of a value must not reach. */
+    final boolean toTerminal;
+
+    private Kv(boolean toTerminal) {
+        this.toTerminal = toTerminal;
+    }
 
     /** A verb that talks to a member. */
     abstract static class Remote implements Callable<Integer> {
@@ -93,20 +103,32 @@ public final class Kv {
 
         @Override
         public void run() {
-            String script = AutoComplete.bash("kv", verbs());
+            String script = AutoComplete.bash("kv", verbs(false));
             output.result(Json.object("script", script), () -> output.out().print(script));
         }
     }
 
-    private static CommandLine verbs() {
-        CommandLine line = new CommandLine(new Kv());
+    private static CommandLine verbs(boolean toTerminal) {
+        CommandLine line = new CommandLine(new Kv(toTerminal));
+        String version = Kv.class.getPackage().getImplementationVersion();
+        line.getCommandSpec().version("kv " + (version == null ? "(not packaged)" : version));
         VERBS.forEach(line::addSubcommand);
         return line;
     }
 
     public static void main(String[] arguments) {
         // Not System.out: that hides a full disk or a closed pipe, and has the encoding of the platform.
-        System.exit(run(writerOf(FileDescriptor.out), writerOf(FileDescriptor.err), arguments));
+        System.exit(run(writerOf(FileDescriptor.out), writerOf(FileDescriptor.err), isTerminal(), arguments));
+    }
+
+    /** Java has a console only if standard input is a terminal too, so Linux is asked directly. */
+    private static boolean isTerminal() {
+        try {
+            String target = Files.readSymbolicLink(Path.of("/proc/self/fd/1")).toString();
+            return target.startsWith("/dev/pts/") || target.startsWith("/dev/tty") || target.equals("/dev/console");
+        } catch (IOException | UnsupportedOperationException notLinux) {
+            return System.console() != null;
+        }
     }
 
     private static PrintWriter writerOf(FileDescriptor stream) {
@@ -115,8 +137,8 @@ public final class Kv {
     }
 
     /** Returns the exit code. */
-    static int run(PrintWriter out, PrintWriter err, String... arguments) {
-        CommandLine line = verbs();
+    static int run(PrintWriter out, PrintWriter err, boolean toTerminal, String... arguments) {
+        CommandLine line = verbs(toTerminal);
         boolean asJson = List.of(arguments).contains("--json");
         // A key may begin with @, and is no file of arguments then.
         int exitCode = line.setExpandAtFiles(false)
@@ -133,12 +155,31 @@ public final class Kv {
                         throw new ParameterException(
                                 line, "an argument has characters that the locale does not know; set LC_ALL=C.UTF-8");
                     }
+                    refuseHelpByAccident(parsed);
                     return new CommandLine.RunLast().execute(parsed);
                 })
                 .execute(arguments);
-        out.flush();
+        // This flushes, too.
+        if (out.checkError() && exitCode == 0) {
+            exitCode = tell(new Failure(Failure.FAILED, "standard output could not be written"), line, false);
+        }
         err.flush();
         return exitCode;
+    }
+
+    /** Short options can be joined, so a value such as -hello reads as a request for help. */
+    private static void refuseHelpByAccident(ParseResult parsed) {
+        List<String> given = parsed.originalArgs();
+        boolean showsHelp = parsed.asCommandLineList().stream().anyMatch(CommandLine::isUsageHelpRequested);
+        if (showsHelp && !given.contains("-h") && !given.contains("--help")) {
+            String argument = given.stream()
+                    .filter(each -> each.startsWith("-h"))
+                    .findFirst()
+                    .orElse("-h");
+            throw new ParameterException(
+                    parsed.commandSpec().commandLine(),
+                    "'" + argument + "' is no option; put -- before a key or value that begins with a dash");
+        }
     }
 
     private static int usage(CommandLine line) {

@@ -49,6 +49,12 @@ final class Output {
         out().println(visible(text));
     }
 
+    /** Prints a value unchanged for a pipe or a file, and as {@link #line} does for a terminal. */
+    void value(String text) {
+        boolean toTerminal = ((Kv) Objects.requireNonNull(command).root().userObject()).toTerminal;
+        out().println(toTerminal ? visible(text) : text);
+    }
+
     void note(String text) {
         PrintWriter err = Objects.requireNonNull(command).commandLine().getErr();
         err.println(visible(text));

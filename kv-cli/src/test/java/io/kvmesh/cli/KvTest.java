@@ -84,6 +84,7 @@ class KvTest {
         int exitCode = Kv.run(
                 new PrintWriter(out),
                 new PrintWriter(err),
+                true,
                 Stream.of(arguments).map(String::valueOf).toArray(String[]::new));
         return new Run(exitCode, out.toString(), err.toString());
     }
@@ -201,6 +202,63 @@ class KvTest {
         }
         assertThat(alone("verify", restored))
                 .matches(run -> run.exitCode == Failure.NO && run.out.startsWith("DAMAGED"));
+    }
+
+    @Test
+    void aPipeGetsAValueUnchangedAndATerminalGetsItEscaped() {
+        store.map("lines", String.class, String.class).set("k", "a\nb");
+        StringWriter pipe = new StringWriter();
+
+        Kv.run(
+                new PrintWriter(pipe),
+                new PrintWriter(new StringWriter()),
+                false,
+                "get",
+                "lines",
+                "k",
+                "--url",
+                store.httpAddress().orElseThrow().toString());
+
+        assertThat(pipe.toString()).isEqualTo("a\nb" + System.lineSeparator());
+        assertThat(done("get", "lines", "k").strip()).isEqualTo("a\\u000ab");
+    }
+
+    @Test
+    void outputThatCannotBeWrittenIsAFailure() {
+        PrintWriter closed = new PrintWriter(new StringWriter());
+        closed.close();
+        StringWriter err = new StringWriter();
+
+        int exitCode = Kv.run(
+                closed,
+                new PrintWriter(err),
+                false,
+                "maps",
+                "--json",
+                "--url",
+                store.httpAddress().orElseThrow().toString());
+
+        assertThat(exitCode).isEqualTo(Failure.FAILED);
+        assertThat(err.toString()).contains("standard output could not be written");
+    }
+
+    @Test
+    void aValueThatBeginsLikeTheHelpOptionIsRefusedWithTheWayOut() {
+        KvMap<String, String> dashes = store.map("dashes", String.class, String.class);
+
+        Run refused = kv("put", "dashes", "k", "-hello");
+        Run written = alone("put", "--url", store.httpAddress().orElseThrow(), "--", "dashes", "k", "-hello");
+
+        assertThat(refused.exitCode).isEqualTo(Failure.USAGE);
+        assertThat(refused.err).contains("'-hello' is no option; put -- before");
+        assertThat(written.exitCode).isZero();
+        assertThat(dashes).containsEntry("k", "-hello");
+        assertThat(alone("put", "-h").out).contains("Usage: kv put");
+    }
+
+    @Test
+    void theVersionIsShown() {
+        assertThat(alone("--version")).matches(run -> run.exitCode == 0 && run.out.startsWith("kv "));
     }
 
     @Test
