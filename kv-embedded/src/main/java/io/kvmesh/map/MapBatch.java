@@ -249,8 +249,8 @@ final class MapBatch<K, V> implements KvBatch<K, V> {
     }
 
     /**
-     * As {@link #runAsync}, but once all have ended the future fails if a call did: with the first error, which has some
-     * others as suppressed ones.
+     * As {@link #runAsync}, but once all have ended the future fails if a call did: with the first error, which has
+     * some others as suppressed ones.
      */
     @SuppressWarnings("FutureReturnValueIgnored") // it tells what the future does that is returned
     <T extends @Nullable Object> CompletableFuture<T> runOrFail(Function<List<Result<K, V>>, T> collector) {
