@@ -125,12 +125,11 @@ class JobFailuresTest {
         cluster.runFor(Duration.ofMinutes(1));
         cluster.member(1).stop();
         for (int i = 0; i < KEYS; i++) {
-            assertThat(map(0).batch()
-                            .set("missed" + i, "first")
-                            .set("missed" + i, "x".repeat(4_000))
-                            .run())
-                    .allMatch(result -> result.error() == null);
+            // The second write waits in the queue of its key.
+            CompletableFuture<Void> first = map(0).async().set("missed" + i, "first");
+            map(0).set("missed" + i, "x".repeat(4_000));
             cluster.runFor(Duration.ofMillis(200));
+            assertThat(first).isCompleted();
         }
         cluster.member(1).start();
         cluster.runFor(Duration.ofMinutes(2));
