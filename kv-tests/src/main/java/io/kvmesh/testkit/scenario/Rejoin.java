@@ -55,6 +55,7 @@ public final class Rejoin {
         mesh.share(OTHERS, options.records(), options.valueBytes());
         say("three members are ready; %,d records of %,d bytes are written", options.records(), options.valueBytes());
         mesh.askAll(OTHERS, "fill");
+        awaitFilled();
         mesh.askAll(OTHERS, "mark");
         Map<String, Long> changes = loadWithoutOne();
         Map<String, Long> received = comeBack();
@@ -65,6 +66,26 @@ public final class Rejoin {
                 .sum();
         report(changes, received, faults);
         return equal && faults == 0;
+    }
+
+    /** A quorum does not wait for the third member. What that one has missed by its kill would count as transferred. */
+    private void awaitFilled() {
+        long filledBytes = (long) options.records() * options.valueBytes();
+        long[] writtenBytes = {-1};
+        mesh.await("the third member has all records", RETURN_MAX, () -> {
+            Map<String, Long> received = received();
+            long before = writtenBytes[0];
+            writtenBytes[0] = received.getOrDefault("REPLICA_WRITE", 0L);
+            return writtenBytes[0] == before && sum(received) >= filledBytes && hasNoHints();
+        });
+    }
+
+    private boolean hasNoHints() {
+        return mesh.askAll(OTHERS, "hints").stream().allMatch(hints -> !hints.containsKey(mesh.identity(VICTIM)));
+    }
+
+    private static long sum(Map<String, Long> bytesByVerb) {
+        return bytesByVerb.values().stream().mapToLong(bytes -> bytes).sum();
     }
 
     private Map<String, Long> loadWithoutOne() {
@@ -91,11 +112,7 @@ public final class Rejoin {
         mesh.launch(VICTIM, MEMBERS);
         mesh.awaitReady(VICTIM);
         startNanos = System.nanoTime();
-        mesh.await(
-                "nobody keeps a hint for the member",
-                RETURN_MAX,
-                () -> mesh.askAll(OTHERS, "hints").stream()
-                        .allMatch(hints -> !hints.containsKey(mesh.identity(VICTIM))));
+        mesh.await("nobody keeps a hint for the member", RETURN_MAX, this::hasNoHints);
         Map<String, Long> received = received();
         say(
                 "it is back; nobody keeps a hint for it any more after %.1f s, when it was sent %s",
@@ -123,7 +140,7 @@ public final class Rejoin {
 
     private void report(Map<String, Long> changes, Map<String, Long> received, long faults) {
         long changed = changes.getOrDefault("changedBytes", 0L);
-        long transferred = received.values().stream().mapToLong(bytes -> bytes).sum();
+        long transferred = sum(received);
         out.printf(
                 Locale.ROOT,
                 "RESULT changed_bytes=%d written_bytes=%d transferred_bytes=%d ratio=%.3f lost=%d%n",
