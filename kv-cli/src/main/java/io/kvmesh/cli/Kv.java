@@ -122,6 +122,7 @@ public final class Kv {
     }
 
     /** Java has a console only if standard input is a terminal too, so Linux is asked directly. */
+    @SuppressWarnings("SystemConsoleNull") // A JDK that always has a console gets escaped values, which is safe.
     private static boolean isTerminal() {
         try {
             String target = Files.readSymbolicLink(Path.of("/proc/self/fd/1")).toString();
