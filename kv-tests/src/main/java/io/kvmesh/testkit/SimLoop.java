@@ -217,6 +217,13 @@ public final class SimLoop {
         return previous;
     }
 
+    /** Attributes the rest of the current event to a member: an event of the network goes on in its receiver. */
+    void continueAs(int member) {
+        if (insideEvent) {
+            memberNow = member;
+        }
+    }
+
     /** Lets code run as an event does: it may not wait. */
     void runAsEvent(Runnable code) {
         boolean before = insideEvent;

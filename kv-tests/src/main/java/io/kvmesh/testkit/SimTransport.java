@@ -123,6 +123,7 @@ final class SimTransport implements Transport {
             return;
         }
         int padding = frame.padding();
+        process.loop().continueAs(member());
         try {
             target.onFrame(frame.from(), frame.paddedCopy(padding), padding, frame.length());
         } catch (MemberCrashedError crash) {
