@@ -104,13 +104,8 @@ final class PageReader {
                 loads.add(load != null ? load : new PageLoad(client, question));
             }
             loads.stream().filter(load -> load.page() == null).forEach(load -> load.start(expectsAll));
-            awaitAll(loads, Math.min(deadlineNanos, context.clock().monotonicNanos() + patienceNanos));
+            List<NodeId> late = awaitPagesOrLateReplicas(loads, patienceNanos, deadlineNanos);
             loads.stream().filter(load -> load.page() != null).forEach(load -> done.put(load.asked(), load));
-            List<NodeId> late = loads.stream()
-                    .filter(load -> !load.isFired())
-                    .flatMap(load -> load.silent().stream())
-                    .distinct()
-                    .toList();
             if (!late.isEmpty()) {
                 silent.addAll(late);
                 context.slowReplicas().mark(late, context.clock().monotonicNanos());
@@ -143,6 +138,22 @@ final class PageReader {
 
     long deadlineFromNow() {
         return context.clock().monotonicNanos() + context.operationTimeoutNanos();
+    }
+
+    /** Returns the replicas whose reply is overdue; none only if all loads have ended or the deadline has passed. */
+    private List<NodeId> awaitPagesOrLateReplicas(List<PageLoad> loads, long overdueNanos, long deadlineNanos) {
+        while (true) {
+            awaitAll(loads, Math.min(deadlineNanos, context.clock().monotonicNanos() + overdueNanos));
+            List<PageLoad> open = loads.stream().filter(load -> !load.isFired()).toList();
+            List<NodeId> late = open.stream()
+                    .flatMap(load -> load.silent().stream())
+                    .distinct()
+                    .toList();
+            // An open load awaits no replica while another thread works on its last reply.
+            if (open.isEmpty() || !late.isEmpty() || context.clock().monotonicNanos() - deadlineNanos >= 0) {
+                return late;
+            }
+        }
     }
 
     private void awaitAll(List<PageLoad> loads, long untilNanos) {

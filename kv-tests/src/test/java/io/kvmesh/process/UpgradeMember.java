@@ -31,6 +31,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class UpgradeMember {
     private static final String KEY_PREFIX = "key";
+    private static final Duration TIMEOUT = Duration.ofSeconds(20);
     private static final Queue<String> FAULTS = new ConcurrentLinkedQueue<>();
     private static final AtomicLong CALLS = new AtomicLong();
     private static final AtomicLong LOCKS = new AtomicLong();
@@ -52,7 +53,7 @@ final class UpgradeMember {
                 .partitions(64)
                 .memtableBytes(1 << 20)
                 // Three JVMs start and compile on what may be two processors.
-                .operationTimeout(Duration.ofSeconds(20))
+                .operationTimeout(TIMEOUT)
                 .joinTimeout(Duration.ofMinutes(2));
         boolean isPresent = Boolean.parseBoolean(arguments[3]);
         Path history = Path.of(arguments[4]);
@@ -62,7 +63,7 @@ final class UpgradeMember {
                 BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8))) {
             AtomicBoolean stops = new AtomicBoolean();
             KvMap<String, Long> map = store.map("m", String.class, Long.class);
-            Thread caller = new Thread(() -> call(map, arguments[1], stops));
+            Thread caller = new Thread(() -> call(map, arguments[1], isPresent, stops));
             caller.start();
             Consumer<RuntimeException> onFailure = failure -> onSharedFailure(isPresent, failure);
             Thread locker = new Thread(() -> lock(store, map, stops, onFailure));
@@ -114,7 +115,7 @@ final class UpgradeMember {
     }
 
     /** Goes on where the last process on this directory has ended. */
-    private static void call(KvMap<String, Long> map, String name, AtomicBoolean stops) {
+    private static void call(KvMap<String, Long> map, String name, boolean isPresent, AtomicBoolean stops) {
         for (long count = map.getOrDefault("count " + name, 0L); !stops.get() && FAULTS.isEmpty(); count++) {
             try {
                 map.set(name + "/" + count, count);
@@ -122,18 +123,30 @@ final class UpgradeMember {
                 expect(map.get(name + "/" + count / 2), count / 2);
                 if (count % 20 == 0) {
                     expect(map.getAll(List.of(name + "/0", name + "/" + count)).get(name + "/" + count), count);
-                    expect(
-                            map.scan(KeyRange.prefix(name + "/"))
-                                    .page(1)
-                                    .entries()
-                                    .get(0)
-                                    .getValue(),
-                            0);
+                    expect(firstOf(map, name + "/", isPresent), 0);
                 }
                 CALLS.incrementAndGet();
             } catch (RuntimeException e) {
                 FAULTS.add(e.toString());
                 CALLS.addAndGet(300);
+            }
+        }
+    }
+
+    /** The previous library can report the timeout of a page long before it is due. Only that scan is repeated. */
+    private static long firstOf(KvMap<String, Long> map, String prefix, boolean isPresent) {
+        while (true) {
+            long startNanos = System.nanoTime();
+            try {
+                return map.scan(KeyRange.prefix(prefix))
+                        .page(1)
+                        .entries()
+                        .get(0)
+                        .getValue();
+            } catch (ReadTimeoutException e) {
+                if (isPresent || System.nanoTime() - startNanos >= TIMEOUT.toNanos()) {
+                    throw e;
+                }
             }
         }
     }
