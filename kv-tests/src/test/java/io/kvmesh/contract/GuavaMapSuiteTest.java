@@ -9,6 +9,7 @@ import io.kvmesh.KvStore;
 import io.kvmesh.api.KvMap;
 import io.kvmesh.testkit.RealCluster;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
@@ -45,7 +46,9 @@ class GuavaMapSuiteTest {
     @TestFactory
     @Tag("long")
     Stream<DynamicNode> aMapOfThreeMembers() {
-        cluster = RealCluster.of(3).configure(builder -> builder.partitions(8)).open();
+        cluster = RealCluster.of(3)
+                .configure(builder -> builder.partitions(8).operationTimeout(Duration.ofSeconds(30)))
+                .open();
         return suite(cluster.member(1).store());
     }
 

@@ -23,6 +23,7 @@ class BenchSmokeTest {
     private Path directory;
 
     @Tag("long")
+    @Tag("serial")
     @Test
     void aShortRunOfTheClusterBenchmarkVerifiesEveryRead() throws IOException {
         Path csv = directory.resolve("points.csv");
@@ -45,6 +46,7 @@ class BenchSmokeTest {
     }
 
     @Tag("long")
+    @Tag("serial")
     @Test
     void aStoreThatIsAloneIsMeasuredByTheSameCalls() throws IOException {
         String output = run("--members", "1", "--mix", "put,merge,scan,clear,getall");
@@ -57,6 +59,7 @@ class BenchSmokeTest {
     }
 
     @Tag("long")
+    @Tag("serial")
     @Test
     void systemsTakeTurnsAtTheWorkloadsOfYcsbByATimetable() throws IOException {
         String output = run("--system", "kvmesh-leases,kvmesh-one", "--mix", "a,b,c,d,e,f,swap", "--rate", "300");

@@ -17,6 +17,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** A member of a real mesh dies or pauses while all members write at QUORUM. Confined to one thread. */
 @Tag("long")
+@Tag("serial")
 class MeshFailureTest {
     /** Simulated meshes hold the limit of 6 s in virtual time; here the machine may be busy with other work. */
     private static final Duration NOTICED_MAX = Duration.ofSeconds(15);

@@ -19,6 +19,7 @@ class RealHintsTest {
 
     @Test
     @Tag("long")
+    @Tag("serial")
     void aMemberThatWasDownGetsWhatItMissedAlsoIfTheHolderWasRestartedMeanwhile() {
         try (RealCluster cluster = RealCluster.of(3).open()) {
             RealMember holder = cluster.member(0);

@@ -40,6 +40,7 @@ import org.junit.jupiter.api.io.TempDir;
  * that only one member uses must not fail. Calls of keys that all members share must be linearizable.
  */
 @Tag("long")
+@Tag("serial")
 @Timeout(value = 15, unit = TimeUnit.MINUTES, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
 class RollingUpgradeTest {
     /** The last library of the previous version of the protocol. It is built from the history of the repository. */

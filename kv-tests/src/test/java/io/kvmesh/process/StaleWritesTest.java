@@ -36,6 +36,7 @@ class StaleWritesTest {
     private Path directory;
 
     @Tag("long")
+    @Tag("serial")
     @Test
     void writesOfAStoppedMemberDoNotOverwriteNewerOnesWhenItGoesOn() {
         Path javaHome = Path.of(System.getProperty("java.home"));

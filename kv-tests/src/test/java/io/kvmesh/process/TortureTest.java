@@ -18,6 +18,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** A round of each kind that {@code kv-tests/bin/torture} plays for as long as wanted. Confined to one thread. */
 @Tag("long")
+@Tag("serial")
 class TortureTest {
     private static final Duration DOWN_MAX = Duration.ofSeconds(3);
 

@@ -35,6 +35,7 @@ class JoinTest {
     }
 
     @Tag("long")
+    @Tag("serial")
     @Test
     void aMemberJoinsUnderLoadAndIsSentItsShare() {
         ByteArrayOutputStream out = new ByteArrayOutputStream();

@@ -40,6 +40,7 @@ class RejoinTest {
     }
 
     @Tag("long")
+    @Tag("serial")
     @Test
     void aMemberThatComesBackIsSentWhatItMissedAndLittleElse() {
         int status = run("--seconds", "3", "--records", "3000", "--per-second", "200");

@@ -43,6 +43,7 @@ class ScenarioTest {
     @ParameterizedTest
     @ValueSource(strings = {"split", "disk-damage"})
     @Tag("long")
+    @Tag("serial")
     void aScenarioComesToItsGoodEnd(String name) {
         int status = run(name, "--records", "500");
         String text = out.toString(StandardCharsets.UTF_8);
