@@ -16,6 +16,7 @@ import io.kvmesh.storage.sstable.TableReader;
 import java.util.BitSet;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicReferenceArray;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -29,6 +30,8 @@ import org.slf4j.LoggerFactory;
  * get, keep and compare them as they do all others. None is ever deleted: a replica that was away for a year has to
  * obey it, too.
  *
+ * <p>That map also holds the drop records, any one of which says that a whole map is gone: see {@link DroppedMaps}.
+ *
  * <p>Reads are safe for any thread; what changes it is guarded by the append lock.
  */
 public final class Clearings {
@@ -39,6 +42,9 @@ public final class Clearings {
 
     private static final int VERSION_BYTES = 2 * Long.BYTES;
 
+    /** Releases without drop records ignore a key of this length. */
+    private static final int DROP_KEY_BYTES = Long.BYTES + 1;
+
     private final int partitions;
     private final ConcurrentHashMap<MapId, OfMap> maps = new ConcurrentHashMap<>();
     /** Absent until something is cleared. */
@@ -46,8 +52,17 @@ public final class Clearings {
     /** Whether some records could not be read when the store was opened. */
     private volatile boolean incomplete;
 
+    private volatile Consumer<MapId> onDropped = map -> {};
+
     Clearings(int partitions) {
         this.partitions = partitions;
+    }
+
+    /** The key in {@link #MAP} that tells the replicas of a partition that a map was dropped. Its value is empty. */
+    public static Key dropKey(MapId map, int partition) {
+        ByteWriter writer = new ByteWriter(DROP_KEY_BYTES);
+        writer.putLong(map.value()).putByte(0);
+        return Key.of(partition, writer.toBytes());
     }
 
     /** The key in {@link #MAP} that tells until when a partition of a map was cleared. */
@@ -82,6 +97,24 @@ public final class Clearings {
         return maps.computeIfAbsent(map, OfMap::new);
     }
 
+    void whenDropped(Consumer<MapId> listener) {
+        onDropped = listener;
+    }
+
+    boolean isDropped(MapId map) {
+        OfMap known = maps.get(map);
+        return known != null && known.dropped;
+    }
+
+    /** Idempotent. */
+    void drop(MapId map) {
+        OfMap known = of(map);
+        if (!known.dropped) {
+            known.dropped = true;
+            onDropped.accept(map);
+        }
+    }
+
     /** Takes note of all records that there are. */
     void load(MapStore store) {
         records = store;
@@ -108,6 +141,8 @@ public final class Clearings {
         Version until = until(cell);
         if (until != null && key.length() == Key.PARTITION_BYTES + Long.BYTES && key.partition() < partitions) {
             of(mapOf(key)).raise(key.partition(), until);
+        } else if (key.length() == Key.PARTITION_BYTES + DROP_KEY_BYTES && !cell.isTombstone()) {
+            drop(mapOf(key));
         }
     }
 
@@ -124,8 +159,19 @@ public final class Clearings {
         /** Which partitions were looked up since the store was opened without all records. Guarded by this. */
         private final BitSet learned = new BitSet();
 
+        private volatile boolean dropped;
+
         OfMap(MapId map) {
             this.map = map;
+        }
+
+        boolean isDropped() {
+            return dropped;
+        }
+
+        /** Forgets the records of a dropped map that has no cells left. */
+        synchronized void release() {
+            until = null;
         }
 
         /** Null if the partition was never cleared. */
@@ -168,11 +214,12 @@ public final class Clearings {
 
         /** Whether nothing of a table counts. */
         boolean hidesAll(TableReader table) {
-            return until != null
-                    && hidesAll(
-                            table.properties().first().partition(),
-                            table.properties().last().partition(),
-                            table.properties().timestampMicrosMax());
+            return dropped
+                    || (until != null
+                            && hidesAll(
+                                    table.properties().first().partition(),
+                                    table.properties().last().partition(),
+                                    table.properties().timestampMicrosMax()));
         }
 
         /** Whether nothing of a memtable counts from one key to another. */
@@ -256,6 +303,9 @@ public final class Clearings {
         }
 
         private synchronized void raise(int partition, Version cleared) {
+            if (dropped) {
+                return;
+            }
             AtomicReferenceArray<@Nullable Version> known = until;
             if (known == null) {
                 known = new AtomicReferenceArray<>(partitions);

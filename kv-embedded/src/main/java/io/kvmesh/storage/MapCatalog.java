@@ -34,7 +34,9 @@ final class MapCatalog {
         ensureOpen.run();
         MapStore present = maps.find(map.id());
         if (present != null) {
-            requireSame(present.descriptor(), map);
+            if (!present.cleared().isDropped()) {
+                requireSame(present.descriptor(), map);
+            }
             return;
         }
         state(new ManifestItem.MapCreated(map), "the map '" + map.name() + "'");

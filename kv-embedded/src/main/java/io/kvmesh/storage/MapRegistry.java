@@ -2,29 +2,35 @@ package io.kvmesh.storage;
 
 import io.kvmesh.model.MapId;
 import java.util.Collection;
+import java.util.Map;
 import java.util.NavigableMap;
 import java.util.TreeMap;
+import java.util.concurrent.ConcurrentHashMap;
 import org.jspecify.annotations.Nullable;
 
 /** The maps of a store by identity. Safe for any thread: a change publishes a new snapshot. */
 final class MapRegistry {
     private volatile NavigableMap<MapId, MapStore> maps = new TreeMap<>();
 
+    /** Dropped maps without cells. Work that began before the drop still finds them by identity. */
+    private final Map<MapId, MapStore> released = new ConcurrentHashMap<>();
+
     @Nullable
     MapStore find(MapId map) {
-        return maps.get(map);
+        MapStore found = maps.get(map);
+        return found != null ? found : released.get(map);
     }
 
     /** A map that must exist. */
     MapStore require(MapId map) {
-        MapStore found = maps.get(map);
+        MapStore found = find(map);
         if (found == null) {
             throw new IllegalArgumentException("there is no map with the identity " + map + "; create it first");
         }
         return found;
     }
 
-    /** In the order of their identities. */
+    /** In the order of their identities, without the released ones. */
     Collection<MapStore> all() {
         return maps.values();
     }
@@ -49,5 +55,13 @@ final class MapRegistry {
         TreeMap<MapId, MapStore> more = new TreeMap<>(maps);
         more.put(map.descriptor().id(), map);
         maps = more;
+    }
+
+    /** Replaces a dropped map with an empty store, which {@link #all} leaves out. */
+    synchronized void release(MapStore empty) {
+        released.put(empty.descriptor().id(), empty);
+        TreeMap<MapId, MapStore> fewer = new TreeMap<>(maps);
+        fewer.remove(empty.descriptor().id());
+        maps = fewer;
     }
 }

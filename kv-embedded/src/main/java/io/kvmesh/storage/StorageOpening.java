@@ -59,6 +59,7 @@ final class StorageOpening {
     final ReadOnlyLatch latch = new ReadOnlyLatch();
     final MapRegistry maps = new MapRegistry();
     final Clearings clearings;
+    final DroppedMaps dropped;
     final MemtableBudget budget;
     final ReadCounts readCounts = new ReadCounts();
     final Manifest manifest;
@@ -92,6 +93,8 @@ final class StorageOpening {
         this.cache = new BlockCache(config.blockCacheBytes(), config.blockBytes());
         this.budget = new MemtableBudget(config.memtableBytes());
         this.clearings = new Clearings(config.partitions());
+        this.dropped = new DroppedMaps(this, scheduler);
+        clearings.whenDropped(dropped::onDropped);
         this.files = lockDirectory(disk);
         opened.push(files::release);
         this.tableOpening = new TableOpening(files, config, cache);
@@ -217,6 +220,9 @@ final class StorageOpening {
         MapStore store =
                 new MapStore(map, view, manifest.policy(map.id()), options, clearings.of(map.id()), budget, readCounts);
         maps.add(store);
+        if (store.cleared().isDropped()) {
+            dropped.releaseSoon();
+        }
         return store;
     }
 

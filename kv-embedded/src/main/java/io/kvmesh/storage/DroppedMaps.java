@@ -1,0 +1,135 @@
+package io.kvmesh.storage;
+
+import io.kvmesh.api.MapSpecMismatchException;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.MapId;
+import io.kvmesh.runtime.Job;
+import io.kvmesh.runtime.Lane;
+import io.kvmesh.runtime.Scheduler;
+import io.kvmesh.storage.memtable.Memtable;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The maps that this member knows to be dropped, and the release of their memory and files. Safe for any thread.
+ *
+ * <ol>
+ *   <li>A map counts as dropped once the engine stores a {@linkplain Clearings#dropKey drop record} of it, or after
+ *       {@link #add}. The engine no longer lists the map, and refuses single writes to it. It discards copies, so that
+ *       a repair or a stream that has begun comes to its end.
+ *   <li>The map's memtable is flushed, which frees its part of the log. Compaction deletes its tables unread.
+ *   <li>The empty map leaves the registry. Only its descriptor remains, and reads of it find nothing.
+ * </ol>
+ */
+public final class DroppedMaps {
+    private static final long RETRY_NANOS = TimeUnit.SECONDS.toNanos(1);
+
+    private final StorageOpening opening;
+    private final Job releasing;
+
+    /** The view of all released maps. Its memtable stays empty, since they take no writes. */
+    private final MapView empty = MapView.of(new Memtable(), List.of(), List.of());
+
+    /** Null until {@link #start}. */
+    private volatile @Nullable Consumer<MapDescriptor> listener;
+
+    DroppedMaps(StorageOpening opening, Scheduler scheduler) {
+        this.opening = opening;
+        this.releasing = scheduler.job(Lane.COMPACT, "releasing dropped maps", RETRY_NANOS, this::releaseAll);
+    }
+
+    /** The error of a request that names a dropped map. */
+    public static MapSpecMismatchException refusal(MapDescriptor map) {
+        return new MapSpecMismatchException("map '" + map.givenName() + "' was dropped; open it again");
+    }
+
+    /**
+     * Begins to release dropped maps.
+     *
+     * @param onDropped gets each stored map that is dropped from now on. It runs under the append lock, so it must be
+     *     quick and take no lock whose holder calls the engine
+     */
+    public void start(Consumer<MapDescriptor> onDropped) {
+        listener = onDropped;
+        if (opening.maps.all().stream().anyMatch(map -> map.cleared().isDropped())) {
+            releaseSoon();
+        }
+    }
+
+    public boolean contains(MapId map) {
+        return opening.clearings.isDropped(map);
+    }
+
+    /** Treats a map as dropped until the store is closed. Its cells are deleted for good. */
+    public void add(MapId map) {
+        opening.appendLock.lock();
+        try {
+            opening.clearings.drop(map);
+        } finally {
+            opening.appendLock.unlock();
+        }
+    }
+
+    /** Called once for each map, under the append lock. */
+    void onDropped(MapId map) {
+        Consumer<MapDescriptor> present = listener;
+        MapStore store = opening.maps.find(map);
+        if (present != null && store != null) {
+            present.accept(store.descriptor());
+            releaseSoon();
+        }
+    }
+
+    void releaseSoon() {
+        if (listener != null) {
+            releasing.runSoon();
+        }
+    }
+
+    private long releaseAll() {
+        List<MapStore> left = opening.maps.all().stream()
+                .filter(map -> map.cleared().isDropped())
+                .toList();
+        boolean isDone = true;
+        for (MapStore map : left) {
+            isDone &= release(map);
+        }
+        if (isDone) {
+            return Job.WHEN_ASKED;
+        }
+        opening.flusher.schedule();
+        opening.compactor.schedule();
+        return RETRY_NANOS;
+    }
+
+    /** Returns false if a flush or a compaction must come first. */
+    private boolean release(MapStore map) {
+        opening.appendLock.lock();
+        try {
+            if (map.canRotate() && !opening.latch.isClosed()) {
+                map.rotate(opening.log.endPosition());
+            }
+            MapView view = map.view();
+            if (!view.active().isEmpty()
+                    || !view.waiting().isEmpty()
+                    || !view.tables().isEmpty()
+                    || !view.lost().isEmpty()) {
+                return false;
+            }
+            map.cleared().release();
+            opening.maps.release(new MapStore(
+                    map.descriptor(),
+                    empty,
+                    map.policy(),
+                    map.tableOptions(),
+                    map.cleared(),
+                    opening.budget,
+                    opening.readCounts));
+            return true;
+        } finally {
+            opening.appendLock.unlock();
+        }
+    }
+}
