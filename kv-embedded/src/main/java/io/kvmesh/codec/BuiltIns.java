@@ -14,6 +14,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
 import java.util.NavigableSet;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Queue;
 import java.util.Set;
@@ -76,6 +77,19 @@ final class BuiltIns {
         List<Class<?>> types = new ArrayList<>(OPEN);
         types.addAll(CONTAINER_INTERFACES);
         types.removeAll(List.of(List.class, Set.class, Map.class));
+        return types;
+    }
+
+    /** Every class of the Java library that an array may have as its innermost element class. */
+    static List<Class<?>> elementClasses() {
+        List<Class<?>> types = new ArrayList<>(List.of(
+                boolean.class, byte.class, short.class, char.class, int.class, long.class, float.class, double.class));
+        ScalarForms.codes()
+                .forEach(code -> types.add(
+                        Objects.requireNonNull(ScalarForms.ofCode(code)).type()));
+        types.addAll(CONTAINERS);
+        types.addAll(CONTAINER_INTERFACES);
+        types.addAll(OPEN);
         return types;
     }
 

@@ -21,7 +21,6 @@ import java.time.YearMonth;
 import java.time.ZoneId;
 import java.time.ZoneOffset;
 import java.time.ZonedDateTime;
-import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Base64;
@@ -31,20 +30,14 @@ import java.util.Date;
 import java.util.EnumSet;
 import java.util.IllformedLocaleException;
 import java.util.LinkedHashMap;
-import java.util.LinkedHashSet;
-import java.util.LinkedList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.Set;
-import java.util.SortedMap;
-import java.util.TreeMap;
-import java.util.TreeSet;
 import java.util.UUID;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.BiConsumer;
+import java.util.function.Consumer;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
@@ -60,6 +53,9 @@ import org.jspecify.annotations.Nullable;
 public final class PlainValues {
     private static final String TYPE = "@type";
     private static final String VALUE = "@value";
+    private static final String OF = "@of";
+    private static final String OPTIONAL = "optional";
+    private static final String NULL = "null";
 
     /** A value that refers to itself ends here. */
     private static final int DEPTH_MAX = 100;
@@ -67,8 +63,8 @@ public final class PlainValues {
     /** Objects that share parts are written out in full, which can double the data with each level. */
     private static final int PARTS_MAX = 10_000_000;
 
-    /** The time to read a number grows with the square of its digits. */
-    private static final int DIGITS_MAX = 10_000;
+    /** JSON parsers limit the length of a field's name, so a map with a longer key is written as pairs. */
+    private static final int NAME_CHARS_MAX = 10_000;
 
     private final ObjectTypes types;
 
@@ -150,7 +146,12 @@ public final class PlainValues {
      * @throws CodecException if the value refers to itself, or is too large when it is written out
      */
     public @Nullable Object toPlain(@Nullable Object value, Type declared) {
-        return new Writing().write(value, DeclaredType.of(declared), 0);
+        return toPlain(value, declared, part -> {});
+    }
+
+    /** @param onPart gets each part of the value before it is converted, and may throw */
+    public @Nullable Object toPlain(@Nullable Object value, Type declared, Consumer<Object> onPart) {
+        return new Writing(onPart).write(value, DeclaredType.of(declared), 0);
     }
 
     /**
@@ -163,16 +164,26 @@ public final class PlainValues {
         if (plain == null && DeclaredType.of(declared).type() != Optional.class) {
             throw new IllegalArgumentException(what + " is missing");
         }
+        Object value;
         try {
-            return Objects.requireNonNull(read(plain, DeclaredType.of(declared)));
+            value = read(plain, DeclaredType.of(declared));
         } catch (RuntimeException e) {
             throw new IllegalArgumentException(what + CodecFault.describe(e), e);
         }
+        if (value == null) {
+            throw new IllegalArgumentException(what + " must not be null");
+        }
+        return value;
     }
 
     /** One conversion to plain data. Confined to one thread. */
     private final class Writing {
+        private final Consumer<Object> onPart;
         private int parts;
+
+        Writing(Consumer<Object> onPart) {
+            this.onPart = onPart;
+        }
 
         @Nullable
         Object write(@Nullable Object value, DeclaredType declared, int depth) {
@@ -181,32 +192,60 @@ public final class PlainValues {
                         + " levels, or more than " + PARTS_MAX + " parts has no form as JSON");
             }
             if (value == null) {
-                return null;
+                // Where an optional is declared, null stands for the empty one.
+                return declared.type() == Optional.class ? Map.of(TYPE, NULL) : null;
             }
+            onPart.accept(value);
             if (value instanceof Optional<?> optional) {
-                return write(optional.orElse(null), declared.argument(0), depth + 1);
+                return writeOptional(optional.orElse(null), declared, depth);
             }
             if (value instanceof Collection<?> collection) {
-                List<@Nullable Object> elements = new ArrayList<>();
-                collection.forEach(element -> elements.add(write(element, declared.argument(0), depth + 1)));
-                return value instanceof Set<?> && !Set.class.isAssignableFrom(declared.type())
-                        ? tagged("set", elements)
-                        : elements;
+                return writeCollection(collection, declared, depth);
             }
             if (value instanceof Map<?, ?> map) {
                 return writeMap(map, declared, depth);
             }
             if (value.getClass().isArray() && !(value instanceof byte[])) {
-                List<@Nullable Object> elements = new ArrayList<>();
-                for (int i = 0; i < Array.getLength(value); i++) {
-                    elements.add(write(Array.get(value, i), declared.argument(0), depth + 1));
-                }
-                return elements;
+                return writeArray(value, declared, depth);
             }
             Class<?> type = value instanceof Enum<?> constant
                     ? constant.getDeclaringClass()
                     : value instanceof ZoneId ? ZoneId.class : value.getClass();
             return isText(type) ? writeScalar(value, type, declared) : writeObject(value, declared, depth);
+        }
+
+        private @Nullable Object writeOptional(@Nullable Object content, DeclaredType declared, int depth) {
+            boolean isDeclared = declared.type() == Optional.class;
+            if (content == null) {
+                return isDeclared ? null : Map.of(TYPE, OPTIONAL);
+            }
+            Object plain = write(content, declared.argument(0), depth + 1);
+            return isDeclared && !(content instanceof Optional<?>) ? plain : tagged(OPTIONAL, plain);
+        }
+
+        private Object writeCollection(Collection<?> collection, DeclaredType declared, int depth) {
+            String tag = PlainContainers.tagOf(collection, declared);
+            if (collection instanceof EnumSet<?> set && PlainContainers.ENUM_SET.equals(tag)) {
+                Map<String, @Nullable Object> plain = tagged(
+                        PlainContainers.ENUM_SET, set.stream().map(Enum::name).toList());
+                plain.put(OF, PlainContainers.enumOf(set).getName());
+                return plain;
+            }
+            List<@Nullable Object> elements = new ArrayList<>();
+            collection.forEach(element -> elements.add(write(element, declared.argument(0), depth + 1)));
+            return tag == null ? elements : tagged(tag, elements);
+        }
+
+        private Object writeArray(Object array, DeclaredType declared, int depth) {
+            Class<?> component = array.getClass().getComponentType();
+            boolean isDeclared =
+                    declared.type().isArray() && declared.argument(0).type() == component;
+            DeclaredType element = isDeclared ? declared.argument(0) : DeclaredType.of(component);
+            List<@Nullable Object> elements = new ArrayList<>();
+            for (int i = 0; i < Array.getLength(array); i++) {
+                elements.add(write(Array.get(array, i), element, depth + 1));
+            }
+            return isDeclared ? elements : tagged(array.getClass().getTypeName(), elements);
         }
 
         private Object writeScalar(Object value, Class<?> type, DeclaredType declared) {
@@ -226,7 +265,8 @@ public final class PlainValues {
                     .allMatch(key -> key != null
                             && !key.equals(TYPE)
                             && (key instanceof String
-                                    || isText(declared.argument(0).type())));
+                                    || isText(declared.argument(0).type()))
+                            && plainScalar(key).toString().length() <= NAME_CHARS_MAX);
             Map<String, @Nullable Object> byText = new LinkedHashMap<>();
             List<Object> pairs = new ArrayList<>();
             map.forEach((key, value) -> {
@@ -238,7 +278,11 @@ public final class PlainValues {
                     pairs.add(Arrays.asList(plainKey, plainValue));
                 }
             });
-            return hasTextKeys ? byText : isDeclared ? pairs : tagged("map", pairs);
+            String tag = PlainContainers.tagOf(map, declared);
+            if (tag != null) {
+                return tagged(tag, hasTextKeys ? byText : pairs);
+            }
+            return hasTextKeys ? byText : isDeclared ? pairs : tagged(PlainContainers.MAP, pairs);
         }
 
         private Object writeObject(Object value, DeclaredType declared, int depth) {
@@ -253,8 +297,11 @@ public final class PlainValues {
         }
     }
 
-    private static Map<String, Object> tagged(String type, Object value) {
-        return new TreeMap<>(Map.of(TYPE, type, VALUE, value));
+    private static Map<String, @Nullable Object> tagged(String type, @Nullable Object value) {
+        Map<String, @Nullable Object> plain = new LinkedHashMap<>();
+        plain.put(TYPE, type);
+        plain.put(VALUE, value);
+        return plain;
     }
 
     @SuppressWarnings("JavaUtilDate") // Users still have such dates.
@@ -290,7 +337,7 @@ public final class PlainValues {
     private @Nullable Object read(@Nullable Object plain, DeclaredType declared) {
         Class<?> type = KeyCodecs.boxed(declared.type());
         if (type == Optional.class) {
-            return Optional.ofNullable(read(plain, declared.argument(0)));
+            return readOptional(plain, declared);
         }
         if (plain == null) {
             if (declared.type().isPrimitive()) {
@@ -304,17 +351,13 @@ public final class PlainValues {
         } else if (isText(type)) {
             value = readScalar(plain, type);
         } else if (type.isArray()) {
-            List<@Nullable Object> elements = readElements(plain, declared.argument(0));
-            Object array = Array.newInstance(
-                    type == Object[].class ? declared.argument(0).type() : type.getComponentType(), elements.size());
-            IntStream.range(0, elements.size()).forEach(i -> Array.set(array, i, elements.get(i)));
-            value = array;
+            value = readArray(plain, declared.argument(0));
         } else if (Map.class.isAssignableFrom(type) || (BuiltIns.isOpen(type) && plain instanceof Map<?, ?>)) {
-            value = readMap(plain, declared);
+            value = readMap(plain, declared, PlainContainers.newMap(type));
         } else if (BuiltIns.isContainer(type) || (BuiltIns.isOpen(type) && plain instanceof List<?>)) {
-            value = collectionOf(readElements(plain, declared.argument(0)), declared);
+            value = readCollection(plain, declared);
         } else if (BuiltIns.isOpen(type)) {
-            value = plain instanceof BigDecimal decimal ? (Object) decimal.doubleValue() : plain;
+            value = plain instanceof BigDecimal ? readScalar(plain, Double.class) : plain;
         } else {
             value = readObject(plain, objectType(type));
         }
@@ -325,18 +368,92 @@ public final class PlainValues {
         return value;
     }
 
+    /** Reads a value whose declared type is {@code Optional}. A tag {@code optional} belongs to the outermost one. */
+    private @Nullable Object readOptional(@Nullable Object plain, DeclaredType declared) {
+        if (plain instanceof Map<?, ?> map && NULL.equals(map.get(TYPE))) {
+            requireOnly(map, List.of(TYPE));
+            return null;
+        }
+        if (plain instanceof Map<?, ?> map && OPTIONAL.equals(map.get(TYPE))) {
+            return readTagged(map, OPTIONAL, declared);
+        }
+        return Optional.ofNullable(plain == null ? null : read(plain, declared.argument(0)));
+    }
+
     private Object readTagged(Map<?, ?> plain, String name, DeclaredType declared) {
-        if (name.equals("set")) {
-            return new LinkedHashSet<>(readElements(plain.get(VALUE), declared.argument(0)));
+        Class<?> type = name.endsWith("[]") ? arrayNamed(name) : typeNamed(name);
+        if (type != null && !type.isArray() && !isText(type)) {
+            return readObject(plain, objectType(type));
         }
-        if (name.equals("map")) {
-            return readMap(plain.get(VALUE), DeclaredType.ANY);
+        Object value = readContent(plain, name, type, declared);
+        requireOnly(plain, name.equals(PlainContainers.ENUM_SET) ? List.of(TYPE, OF, VALUE) : List.of(TYPE, VALUE));
+        return value;
+    }
+
+    private static void requireOnly(Map<?, ?> tagged, List<String> names) {
+        for (Object name : tagged.keySet()) {
+            if (!names.contains(name)) {
+                throw new CodecFault("there is no field " + shown(name) + "; the fields are " + names);
+            }
         }
-        Class<?> type = typeNamed(name);
-        if (type == null || type.isArray() != (type == byte[].class)) {
+    }
+
+    /**
+     * Reads the {@code @value} of a type tag.
+     *
+     * @param type the scalar or array that the tag names; null for the other tags
+     */
+    private Object readContent(Map<?, ?> plain, String name, @Nullable Class<?> type, DeclaredType declared) {
+        Object content = plain.get(VALUE);
+        if (name.equals(OPTIONAL)) {
+            return Optional.ofNullable(plain.containsKey(VALUE) ? read(content, declared.argument(0)) : null);
+        }
+        if (name.equals(PlainContainers.ENUM_SET)) {
+            Class<?> element = typeNamed(String.valueOf(plain.get(OF)));
+            Collection<@Nullable Object> set = PlainContainers.newEnumSet(element);
+            set.addAll(readElements(content, DeclaredType.of(Objects.requireNonNull(element))));
+            return set;
+        }
+        Collection<@Nullable Object> collection = PlainContainers.newCollection(name);
+        if (collection != null) {
+            collection.addAll(readElements(content, declared.argument(0)));
+            return collection;
+        }
+        Map<@Nullable Object, @Nullable Object> map = PlainContainers.newMap(name);
+        if (map != null) {
+            return readMap(content, declared, map);
+        }
+        if (type == null) {
             throw new CodecFault("\"" + TYPE + "\" is " + shown(name) + ", which is no registered class");
         }
-        return isText(type) ? readScalar(plain.get(VALUE), type) : readObject(plain, objectType(type));
+        return isText(type) ? readScalar(content, type) : readArray(content, DeclaredType.of(type.getComponentType()));
+    }
+
+    /** The class of a name such as {@code java.lang.String[][]}; null if its elements cannot be stored. */
+    private @Nullable Class<?> arrayNamed(String name) {
+        String elementName = name.substring(0, name.indexOf('['));
+        int dimensions = (name.length() - elementName.length()) / 2;
+        if (dimensions > DEPTH_MAX || !name.equals(elementName + "[]".repeat(dimensions))) {
+            return null;
+        }
+        ObjectType registered = types.ofId(ObjectType.idOf(elementName));
+        Class<?> type = registered != null && types.namesOf(registered.type()).contains(elementName)
+                ? registered.type()
+                : BuiltIns.elementClasses().stream()
+                        .filter(builtIn -> builtIn.getName().equals(elementName))
+                        .findFirst()
+                        .orElse(null);
+        for (int i = 0; type != null && i < dimensions; i++) {
+            type = type.arrayType();
+        }
+        return type;
+    }
+
+    private Object readArray(@Nullable Object plain, DeclaredType element) {
+        List<@Nullable Object> elements = readElements(plain, element);
+        Object array = Array.newInstance(element.type(), elements.size());
+        IntStream.range(0, elements.size()).forEach(i -> Array.set(array, i, elements.get(i)));
+        return array;
     }
 
     private List<@Nullable Object> readElements(@Nullable Object plain, DeclaredType element) {
@@ -356,38 +473,29 @@ public final class PlainValues {
         }
     }
 
-    @SuppressWarnings({"JdkObsolete", "unchecked", "rawtypes"}) // The class is the one that the user has declared.
-    private static Object collectionOf(List<@Nullable Object> elements, DeclaredType declared) {
-        Class<?> type = declared.type();
-        if (type.isAssignableFrom(ArrayList.class)) {
-            return elements;
-        }
+    private Object readCollection(Object plain, DeclaredType declared) {
+        List<@Nullable Object> elements = readElements(plain, declared.argument(0));
         Collection<@Nullable Object> collection;
-        if (type == EnumSet.class) {
-            Class<?> element = !elements.isEmpty() && elements.get(0) instanceof Enum<?> first
-                    ? first.getDeclaringClass()
-                    : declared.argument(0).type();
-            if (!element.isEnum()) {
-                throw new CodecFault("the declaration does not tell of which enum this set is");
-            }
-            collection = EnumSet.noneOf((Class) element);
-        } else if (Set.class.isAssignableFrom(type)) {
-            collection = type.isAssignableFrom(LinkedHashSet.class) ? new LinkedHashSet<>() : new TreeSet<>();
+        if (declared.type() == EnumSet.class) {
+            collection = PlainContainers.newEnumSet(
+                    !elements.isEmpty() && elements.get(0) instanceof Enum<?> first
+                            ? first.getDeclaringClass()
+                            : declared.argument(0).type());
         } else {
-            collection = type == ArrayDeque.class ? new ArrayDeque<>() : new LinkedList<>();
+            collection = PlainContainers.newCollection(declared.type());
         }
         collection.addAll(elements);
         return collection;
     }
 
-    private Object readMap(@Nullable Object plain, DeclaredType declared) {
-        Class<?> type = declared.type();
-        Map<@Nullable Object, @Nullable Object> map = type.isAssignableFrom(LinkedHashMap.class)
-                ? new LinkedHashMap<>()
-                : SortedMap.class.isAssignableFrom(type) ? new TreeMap<>() : new ConcurrentHashMap<>();
+    private Object readMap(@Nullable Object plain, DeclaredType declared, Map<@Nullable Object, @Nullable Object> map) {
         BiConsumer<@Nullable Object, @Nullable Object> put = (key, value) -> {
             String step = "[" + shown(key) + "]";
+            int sizeBefore = map.size();
             map.put(readPart(step, key, declared.argument(0)), readPart(step, value, declared.argument(1)));
+            if (map.size() == sizeBefore) {
+                throw new CodecFault("has two entries with one key: " + shown(key));
+            }
         };
         if (plain instanceof Map<?, ?> byText) {
             byText.forEach(put);
@@ -406,6 +514,9 @@ public final class PlainValues {
             throw new CodecFault("must be an object with the fields " + names + ", not " + shown(plain));
         }
         for (Object name : given.keySet()) {
+            if (name.equals(TYPE) && !(given.get(TYPE) instanceof String)) {
+                throw new CodecFault("\"" + TYPE + "\" must be a text, not " + shown(given.get(TYPE)));
+            }
             if (!name.equals(TYPE) && !names.contains(name)) {
                 throw new CodecFault("there is no field " + shown(name) + "; the fields are " + names);
             }
@@ -432,15 +543,22 @@ public final class PlainValues {
     private static Object readScalar(@Nullable Object plain, Class<?> type) {
         ScalarForms.ScalarForm<?> form = ScalarForms.of(type);
         String name = form == null ? "enum" : form.name();
-        String kind = kindOf(type);
-        boolean fits = plain instanceof String text
-                ? kind.equals("string") || text.length() <= DIGITS_MAX
-                : plain instanceof Number
+        boolean isBig = type == BigInteger.class || type == BigDecimal.class;
+        if (isBig && plain != null && type.isInstance(plain)) {
+            return plain;
+        }
+        boolean fits = plain instanceof String
+                || (plain instanceof Number
                         ? Number.class.isAssignableFrom(type)
-                        : plain instanceof Boolean && type == Boolean.class;
+                        : plain instanceof Boolean && type == Boolean.class);
+        String text = fits ? String.valueOf(plain) : "";
+        int charsMax = isBig ? PlainNumbers.BIG_CHARS_MAX : PlainNumbers.SHORT_CHARS_MAX;
+        if (Number.class.isAssignableFrom(type) && text.length() > charsMax) {
+            throw new CodecFault("must be " + wanted(name, type) + " of at most " + charsMax + " characters");
+        }
         Object value;
         try {
-            value = fits ? parse(name, String.valueOf(plain), type) : null;
+            value = fits ? parse(name, text, type) : null;
         } catch (IllegalArgumentException | ArithmeticException | DateTimeException | IllformedLocaleException e) {
             value = null;
         }
@@ -463,8 +581,8 @@ public final class PlainValues {
             case "long" -> new BigDecimal(text).longValueExact();
             case "float" -> inRange(Float.valueOf(text), text);
             case "double" -> inRange(Double.valueOf(text), text);
-            case "biginteger" -> new BigInteger(text);
-            case "bigdecimal" -> new BigDecimal(text);
+            case "biginteger" -> PlainNumbers.integer(text);
+            case "bigdecimal" -> PlainNumbers.decimal(text);
             case "uuid" -> text.length() == 36 ? UUID.fromString(text) : null;
             case "uri" -> URI.create(text);
             case "locale" -> new Locale.Builder().setLanguageTag(text).build();
@@ -480,7 +598,8 @@ public final class PlainValues {
             case "duration" -> Duration.parse(text);
             case "period" -> Period.parse(text);
             case "year" -> Year.of(Integer.parseInt(text));
-            case "yearmonth" -> YearMonth.parse(text);
+            // YearMonth.toString omits the sign that parse needs before a year of five digits.
+            case "yearmonth" -> YearMonth.parse(text.matches("\\d{5,}-\\d\\d") ? "+" + text : text);
             case "zoneoffset" -> ZoneOffset.of(text);
             case "zoneid" -> ZoneId.of(text);
             default ->

@@ -1,16 +1,20 @@
 package io.kvmesh.http;
 
 import com.fasterxml.jackson.core.JsonFactory;
+import com.fasterxml.jackson.core.JsonFactoryBuilder;
 import com.fasterxml.jackson.core.JsonGenerator;
 import com.fasterxml.jackson.core.JsonLocation;
 import com.fasterxml.jackson.core.JsonParser;
 import com.fasterxml.jackson.core.JsonProcessingException;
 import com.fasterxml.jackson.core.JsonToken;
+import com.fasterxml.jackson.core.StreamReadConstraints;
 import com.fasterxml.jackson.core.StreamReadFeature;
 import com.fasterxml.jackson.core.io.JsonEOFException;
 import com.fasterxml.jackson.core.json.JsonWriteFeature;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
+import java.io.OutputStream;
+import java.io.Reader;
 import java.io.StringWriter;
 import java.io.UncheckedIOException;
 import java.lang.reflect.RecordComponent;
@@ -25,6 +29,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.function.LongConsumer;
+import java.util.function.ObjLongConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -33,15 +38,52 @@ import org.jspecify.annotations.Nullable;
  * <p>Records are written as objects with their components in snake case, and constants in small letters.
  */
 public final class Json {
-    private static final int DEPTH_MAX = 128;
+    /** A stored value has up to 100 levels, and a map of pairs with a type tag takes three levels of JSON. */
+    private static final int DEPTH_MAX = 320;
+
+    /** The time to parse a number grows faster than its length. */
+    private static final int NUMBER_CHARS_MAX = 1_000_000;
 
     /** What a small object or list takes of the heap, which is far more than its text. */
     private static final int PART_BYTES = 96;
 
-    private final JsonFactory factory = JsonFactory.builder()
-            .enable(StreamReadFeature.STRICT_DUPLICATE_DETECTION)
-            .disable(JsonFactory.Feature.INTERN_FIELD_NAMES)
-            .build();
+    private final JsonFactory factory = newFactory();
+    private final boolean keepsLiterals;
+
+    /** Reads numbers as {@link Long}, {@link BigInteger} and {@link BigDecimal}. */
+    public Json() {
+        this(false);
+    }
+
+    private Json(boolean keepsLiterals) {
+        this.keepsLiterals = keepsLiterals;
+    }
+
+    /**
+     * For programs that pass JSON on: a number that is no {@link Long} is written again exactly as it was read. The
+     * spelling tells a double from a long, and {@code 1.2345678E7} would come back from a decimal as {@code 12345678}.
+     */
+    public static Json verbatim() {
+        return new Json(true);
+    }
+
+    private static JsonFactory newFactory() {
+        JsonFactoryBuilder builder = new JsonFactoryBuilder()
+                .enable(StreamReadFeature.STRICT_DUPLICATE_DETECTION)
+                .disable(JsonFactory.Feature.INTERN_FIELD_NAMES);
+        try {
+            // The caller bounds the whole input, and so the length of a string.
+            return builder.streamReadConstraints(StreamReadConstraints.builder()
+                            .maxNumberLength(NUMBER_CHARS_MAX)
+                            .maxStringLength(Integer.MAX_VALUE)
+                            .build())
+                    .enable(StreamReadFeature.USE_FAST_BIG_NUMBER_PARSER)
+                    .build();
+        } catch (LinkageError olderJackson) {
+            // The application has chosen a Jackson before 2.15, which has no limits to raise.
+            return builder.build();
+        }
+    }
 
     /** An object of name, value, name, value, in this order. */
     public static Map<String, @Nullable Object> object(@Nullable Object... namesAndValues) {
@@ -70,14 +112,43 @@ public final class Json {
                 throw new IllegalArgumentException("the JSON goes on behind its end" + where(parser.currentLocation()));
             }
             return value;
-        } catch (JsonEOFException e) {
-            throw new IllegalArgumentException("the JSON ends before it is complete", e);
         } catch (JsonProcessingException e) {
-            String reason = e.getOriginalMessage().replaceFirst("(?s)( ?\\((for|start marker) |: enable `).*", "");
-            throw new IllegalArgumentException("malformed JSON" + where(e.getLocation()) + ": " + reason, e);
+            throw malformed(e);
         } catch (IOException e) {
             throw new IllegalArgumentException("malformed JSON: " + e.getMessage(), e);
         }
+    }
+
+    /**
+     * Reads values that follow each other, and holds only one in memory. An outermost array stands for its elements.
+     *
+     * @param reading gets each value with the line on which it begins
+     * @throws IllegalArgumentException if the JSON is malformed, saying where
+     */
+    public void parseEach(Reader text, ObjLongConsumer<@Nullable Object> reading) throws IOException {
+        try (JsonParser parser = factory.createParser(text)) {
+            boolean isInArray = false;
+            for (JsonToken token = parser.nextToken(); token != null; token = parser.nextToken()) {
+                if (token == (isInArray ? JsonToken.END_ARRAY : JsonToken.START_ARRAY)) {
+                    isInArray = !isInArray;
+                } else {
+                    long line = parser.currentTokenLocation().getLineNr();
+                    reading.accept(read(parser, token, bytes -> {}, 0), line);
+                }
+            }
+        } catch (JsonProcessingException e) {
+            throw malformed(e);
+        }
+    }
+
+    private static IllegalArgumentException malformed(JsonProcessingException e) {
+        if (e instanceof JsonEOFException) {
+            return new IllegalArgumentException("the JSON ends before it is complete", e);
+        }
+        String reason = e.getOriginalMessage()
+                .replaceFirst(", from `[^`]*`", "")
+                .replaceFirst("(?s)( ?\\((for|start marker) |: enable `).*", "");
+        return new IllegalArgumentException("malformed JSON" + where(e.getLocation()) + ": " + reason, e);
     }
 
     private static String where(@Nullable JsonLocation place) {
@@ -88,7 +159,7 @@ public final class Json {
                 + place.getColumnNr();
     }
 
-    private static @Nullable Object read(JsonParser parser, @Nullable JsonToken token, LongConsumer room, int depth)
+    private @Nullable Object read(JsonParser parser, @Nullable JsonToken token, LongConsumer room, int depth)
             throws IOException {
         if (token == null || depth > DEPTH_MAX) {
             throw new IllegalArgumentException(
@@ -111,10 +182,16 @@ public final class Json {
                 return list;
             }
             case VALUE_NUMBER_INT -> {
+                if (keepsLiterals && parser.getNumberType() == JsonParser.NumberType.BIG_INTEGER) {
+                    return new Literal(parser.getText());
+                }
                 BigInteger number = parser.getBigIntegerValue();
                 return number.bitLength() < Long.SIZE ? (Object) number.longValue() : number;
             }
             case VALUE_NUMBER_FLOAT -> {
+                if (keepsLiterals) {
+                    return new Literal(parser.getText());
+                }
                 BigDecimal number = parser.getDecimalValue();
                 // Decimals have no negative zero.
                 return number.signum() == 0 && parser.getText().startsWith("-") ? (Object) (-0.0) : number;
@@ -128,6 +205,42 @@ public final class Json {
         }
     }
 
+    /** A number as the JSON spelled it. Immutable. */
+    private static final class Literal extends Number {
+        private static final long serialVersionUID = 1L;
+
+        private final String text;
+
+        Literal(String text) {
+            this.text = text;
+        }
+
+        @Override
+        public double doubleValue() {
+            return Double.parseDouble(text);
+        }
+
+        @Override
+        public float floatValue() {
+            return Float.parseFloat(text);
+        }
+
+        @Override
+        public long longValue() {
+            return (long) doubleValue();
+        }
+
+        @Override
+        public int intValue() {
+            return (int) doubleValue();
+        }
+
+        @Override
+        public String toString() {
+            return text;
+        }
+    }
+
     /** One line of UTF-8 with its end. */
     byte[] bytes(@Nullable Object value) {
         ByteArrayOutputStream bytes = new ByteArrayOutputStream(256);
@@ -138,6 +251,15 @@ public final class Json {
             throw new UncheckedIOException(e);
         }
         return bytes.toByteArray();
+    }
+
+    /** Writes one line of UTF-8 without its end, in pieces of a few KiB, and closes the stream. */
+    void writeTo(OutputStream bytes, @Nullable Object value) {
+        try (JsonGenerator to = factory.createGenerator(bytes)) {
+            write(to, value);
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
     }
 
     /** One line without its end. */
@@ -157,7 +279,23 @@ public final class Json {
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
-        return text.toString();
+        return escapeLoneSurrogates(text.toString());
+    }
+
+    /** A {@code char} may be half of a surrogate pair, which no encoding can write. */
+    private static String escapeLoneSurrogates(String json) {
+        StringBuilder escaped = new StringBuilder();
+        int copied = 0;
+        int at = 0;
+        while (at < json.length()) {
+            int point = json.codePointAt(at);
+            if (point >= Character.MIN_SURROGATE && point <= Character.MAX_SURROGATE) {
+                escaped.append(json, copied, at).append("\\u").append(Integer.toHexString(point));
+                copied = at + 1;
+            }
+            at += Character.charCount(point);
+        }
+        return copied == 0 ? json : escaped.append(json, copied, json.length()).toString();
     }
 
     private static void write(JsonGenerator to, @Nullable Object value) throws IOException {
