@@ -173,10 +173,17 @@ public final class StorageEngine implements AutoCloseable {
         return maps.all().stream().mapToLong(MapStore::timestampMicrosMax).max().orElse(0);
     }
 
-    /** All maps, ordered by identity. */
+    public DroppedMaps droppedMaps() {
+        return opening.dropped;
+    }
+
+    /** All maps that are not dropped, ordered by identity. */
     public List<MapDescriptor> maps() {
         ensureOpen();
-        return maps.all().stream().map(MapStore::descriptor).toList();
+        return maps.all().stream()
+                .filter(map -> !map.cleared().isDropped())
+                .map(MapStore::descriptor)
+                .toList();
     }
 
     public @Nullable MapDescriptor map(MapId map) {

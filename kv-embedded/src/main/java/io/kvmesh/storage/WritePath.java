@@ -115,7 +115,8 @@ final class WritePath {
         try {
             ensureOpen.run();
             // Before the gate, which takes note of what it admits.
-            Applied refused = refuseNow();
+            Applied refused =
+                    map.cleared().isDropped() ? new Applied(DroppedMaps.refusal(map.descriptor()), null) : refuseNow();
             if (refused == null && gate != null && !gate.admits(mutation)) {
                 return false;
             }
@@ -155,7 +156,8 @@ final class WritePath {
         appendLock.lock();
         try {
             ensureOpen.run();
-            Applied refused = refuseNow();
+            // Copies of a dropped map are discarded, so that the repair that brings them can end.
+            Applied refused = map.cleared().isDropped() ? Applied.CLEAN : refuseNow();
             for (int i = 0; refused == null && i < batch.size(); i++) {
                 if (!gate.admits(batch.get(i))) {
                     return false;
