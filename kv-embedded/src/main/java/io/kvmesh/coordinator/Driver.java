@@ -124,7 +124,7 @@ abstract class Driver extends EventLock implements Machine.Effects, ReplicaClien
             client.open |= client.quorum().bit(to.get(i));
         }
         client.ended = false;
-        if (request instanceof Request.Accept accept && accept.kind() == Request.Kind.WRITE_BACK) {
+        if (request instanceof Request.Accept accept && accept.kind() == Request.Kind.WRITE_BACK && !renews()) {
             context.readRepairs().add(to.size());
         }
         later(() -> {

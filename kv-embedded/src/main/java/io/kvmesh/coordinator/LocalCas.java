@@ -143,7 +143,7 @@ final class LocalCas<R> extends UpdateOperation<R> implements WriteCallback {
         long micros = context.stampAbove(seen.version(), context.stamps().next());
         Version version = new Version(micros, context.self());
         written = version;
-        return next.cell(version, context.stamps().nowMicros());
+        return next.cell(version, context.stamps().nowMicros(), seen.cell());
     }
 
     private void leaveQueue() {

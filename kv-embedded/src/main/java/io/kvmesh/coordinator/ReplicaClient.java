@@ -52,6 +52,11 @@ final class ReplicaClient implements FailureLog.Asker, Responder, MissedWrite.Wr
         default boolean wantsLease() {
             return false;
         }
+
+        /** Whether its write-backs are renewals: these repair nothing, and lead to hints. */
+        default boolean renews() {
+            return false;
+        }
     }
 
     final int number;
@@ -120,9 +125,10 @@ final class ReplicaClient implements FailureLog.Asker, Responder, MissedWrite.Wr
         Request sent = request;
         if (request instanceof Request.Accept accept) {
             isNewCell = accept.kind() == Request.Kind.BLIND || accept.kind() == Request.Kind.PROPOSAL;
-            if (isNewCell) {
+            if (isNewCell || listener.renews()) {
                 missed(accept.cell());
-            } else if (accept.table() == null) {
+            }
+            if (!isNewCell && accept.table() == null) {
                 sent = new Request.Accept(
                         accept.kind(), accept.cell(), tableFor(accept.cell().version()));
             }

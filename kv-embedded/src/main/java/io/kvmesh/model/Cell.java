@@ -10,6 +10,10 @@ import org.jspecify.annotations.Nullable;
  * writes to the value's array, which is shared and not copied.
  *
  * <p>An expiry of {@link #NEVER} means that the value does not expire; a tombstone never has one.
+ *
+ * <p>A read <em>renews</em> a value that has an idle time: it moves the expiry by some milliseconds, and adds the same
+ * number to the origin of the version. The renewed cell wins over the cell that was read, and loses to every later
+ * write, because the timestamp stays. Callers see the {@link #writtenVersion}.
  */
 public final class Cell {
     /** The expiry of a value that does not expire. */
@@ -19,20 +23,36 @@ public final class Cell {
     private final Version version;
     private final long expiryMicros;
 
-    private Cell(byte @Nullable [] value, Version version, long expiryMicros) {
+    private final @Nullable Idle idle;
+
+    /**
+     * What a value with an idle time has beside its expiry.
+     *
+     * @param limitMicros the end of its TTL, which no renewal passes; {@link #NEVER} if it has no TTL
+     * @param extensionMillis how far renewals have moved the expiry and the origin
+     */
+    public record Idle(long limitMicros, long extensionMillis) {}
+
+    private Cell(byte @Nullable [] value, Version version, long expiryMicros, @Nullable Idle idle) {
+        this.idle = idle;
         this.value = value;
         this.version = version;
         this.expiryMicros = expiryMicros;
     }
 
     public static Cell of(byte[] value, Version version) {
-        return new Cell(value, version, NEVER);
+        return new Cell(value, version, NEVER, null);
     }
 
     /** A value that reads as absent from the given wall time on. */
     public static Cell expiring(byte[] value, Version version, long expiryMicros) {
+        return expiring(value, version, expiryMicros, null);
+    }
+
+    /** As above, with an idle time unless {@code idle} is null. */
+    public static Cell expiring(byte[] value, Version version, long expiryMicros, @Nullable Idle idle) {
         Invariants.check(expiryMicros >= 0, "an expiry is not negative");
-        return new Cell(value, version, expiryMicros);
+        return new Cell(value, version, expiryMicros, expiryMicros == NEVER ? null : idle);
     }
 
     /**
@@ -44,12 +64,26 @@ public final class Cell {
     }
 
     public static Cell tombstone(Version version) {
-        return new Cell(null, version, NEVER);
+        return new Cell(null, version, NEVER, null);
     }
 
     /** The same content under another version. */
     public Cell withVersion(Version newVersion) {
-        return new Cell(value, newVersion, expiryMicros);
+        return new Cell(value, newVersion, expiryMicros, idle == null ? null : new Idle(idle.limitMicros, 0));
+    }
+
+    /** This value with a later expiry. Renewals of one write that reach the same expiry are equal. */
+    Cell renewed(long millis, long limitMicros) {
+        return new Cell(
+                value,
+                new Version(version.timestampMicros(), version.origin().plus(millis)),
+                expiryMicros + 1_000 * millis,
+                new Idle(limitMicros, (idle == null ? 0 : idle.extensionMillis) + millis));
+    }
+
+    /** Whether this cell is a renewal of the cell with that version, which may itself be an earlier renewal. */
+    public boolean renews(Version earlier) {
+        return idle != null && version.isNewerThan(earlier) && !writtenVersion().isNewerThan(earlier);
     }
 
     public boolean isTombstone() {
@@ -74,7 +108,22 @@ public final class Cell {
         return expiryMicros;
     }
 
-    /** The cell that wins: the newer version; of two with one version the tombstone, then the greater value. */
+    /** The version that the write gave to this value. Renewals do not change it. */
+    public Version writtenVersion() {
+        return idle == null || idle.extensionMillis == 0
+                ? version
+                : new Version(version.timestampMicros(), version.origin().plus(-idle.extensionMillis));
+    }
+
+    /** Null unless the value has an idle time. A member of protocol version 5 drops it from the cells it stores. */
+    public @Nullable Idle idle() {
+        return idle;
+    }
+
+    /**
+     * The cell that wins: the newer version. Of two with one version the tombstone wins, then the greater value, then
+     * the one that knows more of its renewals.
+     */
     public static Cell newest(Cell first, Cell second) {
         int order = first.version.compareTo(second.version);
         if (order != 0) {
@@ -83,7 +132,14 @@ public final class Cell {
         if (first.isTombstone() || second.isTombstone()) {
             return first.isTombstone() ? first : second;
         }
-        return Arrays.compareUnsigned(first.value(), second.value()) >= 0 ? first : second;
+        order = Arrays.compareUnsigned(first.value(), second.value());
+        return order > 0 || (order == 0 && first.knownExtensionMillis() >= second.knownExtensionMillis())
+                ? first
+                : second;
+    }
+
+    private long knownExtensionMillis() {
+        return idle == null ? -1 : idle.extensionMillis;
     }
 
     @Override
@@ -91,6 +147,7 @@ public final class Cell {
         return other instanceof Cell cell
                 && version.equals(cell.version)
                 && expiryMicros == cell.expiryMicros
+                && Objects.equals(idle, cell.idle)
                 && Arrays.equals(value, cell.value);
     }
 

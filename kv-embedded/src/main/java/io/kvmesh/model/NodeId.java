@@ -17,6 +17,11 @@ public record NodeId(long value) implements Comparable<NodeId> {
         return new NodeId(Long.parseUnsignedLong(text, 16));
     }
 
+    /** The origin of a renewed cell, which is the identity of no member: see {@link Cell}. */
+    public NodeId plus(long steps) {
+        return steps == 0 ? this : new NodeId(value + steps);
+    }
+
     @Override
     public int compareTo(NodeId other) {
         return Long.compareUnsigned(value, other.value);

@@ -125,6 +125,10 @@ public final class Acceptor {
                     ? new Reply.Voted(Reply.Vote.UNSURE, Version.max(stored, promiseOf(key, record)))
                     : Reply.Voted.ACCEPTED;
         }
+        if (request.cell().renews(stored)) {
+            // The write is stored already, and only its expiry moves. So it breaks no promise, and its table holds.
+            return Reply.Voted.ACCEPTED;
+        }
         Version promise = promiseOf(key, record);
         boolean isPreempted = request.kind() != Request.Kind.CHOSEN && promise.isNewerThan(version);
         if (!isPreempted && version.isNewerThan(stored)) {
@@ -177,7 +181,7 @@ public final class Acceptor {
                     raise(highestMicros, key.key().partition(), table.ballot().timestampMicros());
         }
         if (isWriteBack && version.isPlain()) {
-            record.noteWrittenBack(version);
+            record.noteWrittenBack(request.cell().writtenVersion());
         }
         record.stored = Version.max(version, stored);
         record.blockedCopies = 0;

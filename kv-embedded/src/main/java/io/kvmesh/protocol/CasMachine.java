@@ -230,7 +230,7 @@ public final class CasMachine implements Machine {
             return;
         }
         if (mayBuildOnBase()) {
-            table = table.with(Version.of(base));
+            table = table.with(base == null ? Version.NONE : base.writtenVersion());
         } else if (mode != Mode.BLIND) {
             prepareAgain();
             return;
@@ -327,7 +327,7 @@ public final class CasMachine implements Machine {
         Version baseVersion = Version.of(base);
         boolean isFinal = baseVersion.equals(applied.votes().version()) || baseVersion.equals(table.ballot());
         results = applied.results();
-        if (isFinal && prepare().isChosen(baseVersion)) {
+        if (isFinal && prepare().isChosen(base)) {
             complete(base);
         } else {
             proposeBase(true);
@@ -360,7 +360,7 @@ public final class CasMachine implements Machine {
             // One replica does not show that the base is the key's value.
             seen.add(baseVersion);
             retry(Retry.NOW);
-        } else if (inDoubt || !promises.isChosen(baseVersion)) {
+        } else if (inDoubt || !promises.isChosen(base)) {
             // An earlier proposal can still be chosen until a higher ballot is.
             proposeBase(inDoubt);
         } else {
@@ -385,7 +385,7 @@ public final class CasMachine implements Machine {
 
     /** Step 9. Another base may have begun after a blind write that completed after the first promise (I4). */
     private boolean mayBuildOnBase() {
-        return base == null || prepare().isChosen(base.version()) || seen.contains(base.version());
+        return base == null || prepare().isChosen(base) || seen.contains(base.version());
     }
 
     private void prepareAgain() {

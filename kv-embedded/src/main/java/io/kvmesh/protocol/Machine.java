@@ -6,12 +6,12 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /**
- * The coordinator's side of a read, a blind write or a compare-and-set.
+ * The coordinator's side of a read, a blind write, a compare-and-set or a renewal.
  *
  * <p>Events come in through these methods, one at a time. Effects go to the {@link Effects} that the machine was given,
  * which must not call back before the event has returned. A machine has no deadline: its driver stops it.
  */
-public sealed interface Machine permits ReadMachine, WriteMachine, CasMachine {
+public sealed interface Machine permits ReadMachine, WriteMachine, CasMachine, RenewalMachine {
     /** How long a round waits for further replies once a replica has rejected it. */
     long REJECTED_WAIT_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
 

@@ -168,9 +168,14 @@ final class PrepareRound {
         return holders & ~lacking(version);
     }
 
-    /** Whether a quorum has this very cell. */
-    boolean isChosen(Version version) {
-        return quorum.isReachedBy(promised & ~lacking(version));
+    /** Whether a quorum has this very cell, or a cell that it renews. */
+    boolean isChosen(@Nullable Cell cell) {
+        long holders = promised & ~lacking(Version.of(cell));
+        for (int i = 0; cell != null && i < promises.length; i++) {
+            Reply.Promise promise = promises[i];
+            holders |= promise != null && cell.renews(Version.of(promise.cell())) ? promised & 1L << i : 0;
+        }
+        return quorum.isReachedBy(holders);
     }
 
     int exchange() {

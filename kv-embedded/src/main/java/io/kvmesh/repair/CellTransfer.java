@@ -227,7 +227,9 @@ final class CellTransfer {
         List<KeyedCell> others = new ArrayList<>();
         cells.forEach(each -> (permits.containsKey(each.key()) ? others : confirmed).add(each));
         if (!confirmed.isEmpty()) {
-            Question.compare(seams, to, patience, MerkleMessages.push(map, confirmed), ByteReader::remaining);
+            ByteWriter push =
+                    MerkleMessages.push(map, confirmed, seams.messenger().versionWith(to));
+            Question.compare(seams, to, patience, push, ByteReader::remaining);
         }
         if (others.isEmpty()) {
             return List.of();

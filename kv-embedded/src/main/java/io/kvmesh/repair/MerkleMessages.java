@@ -107,13 +107,13 @@ final class MerkleMessages {
         return writer;
     }
 
-    static ByteWriter push(MapId map, List<KeyedCell> cells) {
-        return putCells(request(MerkleKind.PUSH), map, cells);
+    static ByteWriter push(MapId map, List<KeyedCell> cells, int protocolVersion) {
+        return putCells(request(MerkleKind.PUSH).forProtocol(protocolVersion), map, cells);
     }
 
     /** @param permits one for each cell */
     static ByteWriter pushUnconfirmed(MapId map, List<KeyedCell> cells, Map<Key, Version> permits) {
-        ByteWriter writer = putCells(request(MerkleKind.PUSH_UNCONFIRMED), map, cells);
+        ByteWriter writer = putCells(request(MerkleKind.PUSH_UNCONFIRMED).forProtocol(PERMITS_VERSION), map, cells);
         cells.forEach(each -> ReplicaMessages.putVersion(writer, Objects.requireNonNull(permits.get(each.key()))));
         return writer;
     }

@@ -82,6 +82,7 @@ public final class KeyMessages {
 
     public static void putRequest(ByteWriter to, MapDescriptor map, KeyRequest request, Form form) {
         boolean tables = form == Form.VERSION_6;
+        to.forProtocol(tables ? TABLES_VERSION : TABLES_VERSION - 1);
         ReplicaMessages.putHead(to, request.epoch(), map, request.key().key());
         if (request.request() instanceof Request.Accept accept) {
             WriteKind kind = WriteKind.of(accept.kind(), request.byClock());

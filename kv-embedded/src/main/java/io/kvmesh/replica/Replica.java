@@ -259,7 +259,7 @@ public final class Replica {
 
     private boolean withholds(Mutation copy, Version permit) {
         KeyOfMap key = new KeyOfMap(copy.map(), copy.key());
-        return acceptor.withholds(key, copy.cell().version(), storedNear(key, copy.cell()), permit);
+        return acceptor.withholds(key, copy.cell().writtenVersion(), storedNear(key, copy.cell()), permit);
     }
 
     /** {@link Version#NONE} if only the disk can tell. That costs at most a permit which the copy did not need. */
@@ -292,7 +292,7 @@ public final class Replica {
             if (admitted) {
                 acceptor.copied(
                         new KeyOfMap(mutation.map(), mutation.key()),
-                        mutation.cell().version());
+                        mutation.cell().writtenVersion());
             }
             return admitted;
         }
@@ -313,7 +313,7 @@ public final class Replica {
 
         private boolean isUnpromised(KeyOfMap key, Cell cell, Version permit) {
             Version stored = permit.equals(Acceptor.CONFIRMED) ? Version.NONE : storedNear(key, cell);
-            Acceptor.Copy verdict = acceptor.admitCopy(key, cell.version(), stored, permit, nowNanos);
+            Acceptor.Copy verdict = acceptor.admitCopy(key, cell.writtenVersion(), stored, permit, nowNanos);
             if (verdict == Acceptor.Copy.STALLED) {
                 stalled.add(new Mutation(key.map(), key.key(), cell));
             }

@@ -24,7 +24,12 @@ public final class ReplicaMessages {
 
     private static final int TOMBSTONE_FLAG = 1;
     private static final int EXPIRY_FLAG = 2;
-    private static final int KNOWN_FLAGS = TOMBSTONE_FLAG | EXPIRY_FLAG;
+    private static final int IDLE_FLAG = 4;
+    private static final int IDLE_BYTES = 16;
+
+    /** The protocol version that brought the fields of an idle time. */
+    private static final int IDLE_VERSION = 6;
+
     /** Map identity, descriptor hash and key length. */
     private static final int KEY_HEADER_BYTES = 16;
 
@@ -57,7 +62,9 @@ public final class ReplicaMessages {
 
     /** The most room that {@link #putCell} needs. */
     public static int cellBytes(Cell cell) {
-        return CELL_HEADER_BYTES + (cell.isTombstone() ? 0 : cell.value().length);
+        return CELL_HEADER_BYTES
+                + (cell.idle() == null ? 0 : IDLE_BYTES)
+                + (cell.isTombstone() ? 0 : cell.value().length);
     }
 
     /**
@@ -102,12 +109,19 @@ public final class ReplicaMessages {
         to.putLong(map.id().value()).putInt(descriptorHash(map)).putSizedBytes(key.bytes());
     }
 
+    /** Leaves out the fields of an idle time unless the {@link ByteWriter#protocolVersion} has them. */
     public static void putCell(ByteWriter to, Cell cell) {
         boolean expires = cell.expiryMicros() != Cell.NEVER;
-        to.putByte((cell.isTombstone() ? TOMBSTONE_FLAG : 0) | (expires ? EXPIRY_FLAG : 0));
+        Cell.Idle idle = to.protocolVersion() >= IDLE_VERSION ? cell.idle() : null;
+        to.putByte((cell.isTombstone() ? TOMBSTONE_FLAG : 0)
+                | (expires ? EXPIRY_FLAG : 0)
+                | (idle == null ? 0 : IDLE_FLAG));
         putVersion(to, cell.version());
         if (expires) {
             to.putLong(cell.expiryMicros());
+        }
+        if (idle != null) {
+            to.putLong(idle.limitMicros()).putLong(idle.extensionMillis());
         }
         if (!cell.isTombstone()) {
             to.putSizedBytes(cell.value());
@@ -122,7 +136,7 @@ public final class ReplicaMessages {
 
     public static Cell readCell(ByteReader from) {
         int flags = from.readUnsignedByte();
-        if ((flags & ~KNOWN_FLAGS) != 0 || flags == KNOWN_FLAGS) {
+        if (flags > EXPIRY_FLAG && flags != (EXPIRY_FLAG | IDLE_FLAG)) {
             throw new MalformedBytesException("cell flags " + flags + " are not known");
         }
         Version version = readVersion(from);
@@ -136,7 +150,11 @@ public final class ReplicaMessages {
         if (expiryMicros <= 0) {
             throw new MalformedBytesException("expiry " + expiryMicros + " must be positive");
         }
-        return Cell.expiring(from.readSizedBytes(), version, expiryMicros);
+        Cell.Idle idle = (flags & IDLE_FLAG) == 0 ? null : new Cell.Idle(from.readLong(), from.readLong());
+        if (idle != null && (idle.limitMicros() < 0 || idle.extensionMillis() < 0)) {
+            throw new MalformedBytesException("limit and extension must not be negative: " + idle);
+        }
+        return Cell.expiring(from.readSizedBytes(), version, expiryMicros, idle);
     }
 
     public static Version readVersion(ByteReader from) {

@@ -69,7 +69,7 @@ final class InboundFrame implements InboundRequest {
 
     @Override
     public ByteWriter newReply(int payloadBytes) {
-        return newAnswer(FrameHeader.KIND_REPLY, payloadBytes);
+        return newAnswer(FrameHeader.KIND_REPLY, payloadBytes).forProtocol(messenger.versionWith(from.node()));
     }
 
     private ByteWriter newAnswer(int answerKind, int payloadBytes) {

@@ -65,7 +65,8 @@ class MerkleMessagesTest {
                         MAP,
                         List.of(
                                 new KeyedCell(FIRST, Cell.of(new byte[] {0x2A}, VERSION)),
-                                new KeyedCell(SECOND, Cell.tombstone(VERSION)))));
+                                new KeyedCell(SECOND, Cell.tombstone(VERSION))),
+                        5));
         messages.put("seal", MerkleMessages.seal(STATEMENT, 9));
         messages.put("mark", MerkleMessages.mark(STATEMENT));
         messages.put("maps", MerkleMessages.request(MerkleKind.MAPS));

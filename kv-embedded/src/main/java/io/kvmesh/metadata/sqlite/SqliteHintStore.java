@@ -112,13 +112,14 @@ public final class SqliteHintStore implements HintStore {
         Version version = than.cell().version();
         PreparedStatement deleteOlder =
                 statements.of("DELETE FROM hint WHERE target = ? AND map = ? AND storage_key = ?"
-                        + " AND (stamp < ? OR (stamp = ? AND origin = ?)) RETURNING bytes");
+                        + " AND (stamp < ? OR (stamp = ? AND origin BETWEEN ? AND ?)) RETURNING bytes");
         deleteOlder.setLong(1, than.target().value());
         deleteOlder.setLong(2, than.map().value());
         deleteOlder.setBytes(3, than.key().bytes());
         deleteOlder.setLong(4, version.timestampMicros());
         deleteOlder.setLong(5, version.timestampMicros());
-        deleteOlder.setLong(6, version.origin().value());
+        deleteOlder.setLong(6, than.cell().writtenVersion().origin().value());
+        deleteOlder.setLong(7, version.origin().value());
         return deleted(deleteOlder);
     }
 
@@ -136,8 +137,8 @@ public final class SqliteHintStore implements HintStore {
     private void add(Hint hint) throws SQLException {
         Cell cell = hint.cell();
         PreparedStatement insert = statements.of("INSERT INTO hint"
-                + " (target, map, storage_key, stamp, origin, expiry, value, created, bytes, decided)"
-                + " VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)");
+                + " (target, map, storage_key, stamp, origin, expiry, value, created, bytes, decided, idle_limit, extension)"
+                + " VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)");
         insert.setLong(1, hint.target().value());
         insert.setLong(2, hint.map().value());
         insert.setBytes(3, hint.key().bytes());
@@ -148,6 +149,9 @@ public final class SqliteHintStore implements HintStore {
         insert.setLong(8, hint.createdMicros());
         insert.setLong(9, hint.bytes());
         insert.setInt(10, hint.decided() ? 1 : 0);
+        Cell.Idle idle = cell.idle();
+        insert.setLong(11, idle == null ? Cell.NEVER : idle.limitMicros());
+        insert.setLong(12, idle == null ? -1 : idle.extensionMillis());
         insert.executeUpdate();
     }
 
@@ -155,8 +159,8 @@ public final class SqliteHintStore implements HintStore {
     public List<Hint> page(NodeId target, long afterId, int countMax, long bytesMax) {
         return attempt("read hints from", () -> {
             PreparedStatement selectPage =
-                    statements.of("SELECT id, map, storage_key, stamp, origin, expiry, value, created, decided"
-                            + " FROM hint WHERE target = ? AND id > ? ORDER BY id LIMIT ?");
+                    statements.of("SELECT id, map, storage_key, stamp, origin, expiry, value, created, decided,"
+                            + " idle_limit, extension FROM hint WHERE target = ? AND id > ? ORDER BY id LIMIT ?");
             selectPage.setLong(1, target.value());
             selectPage.setLong(2, afterId);
             selectPage.setInt(3, countMax);
@@ -176,7 +180,8 @@ public final class SqliteHintStore implements HintStore {
     private static Hint read(NodeId target, ResultSet row) throws SQLException {
         Version version = new Version(row.getLong(4), new NodeId(row.getLong(5)));
         byte[] value = row.getBytes(7);
-        Cell cell = value == null ? Cell.tombstone(version) : Cell.expiring(value, version, row.getLong(6));
+        Cell.Idle idle = row.getLong(11) < 0 ? null : new Cell.Idle(row.getLong(10), row.getLong(11));
+        Cell cell = value == null ? Cell.tombstone(version) : Cell.expiring(value, version, row.getLong(6), idle);
         return new Hint(
                 row.getLong(1),
                 target,
@@ -262,6 +267,7 @@ public final class SqliteHintStore implements HintStore {
             } else if (version < SCHEMA_VERSION) {
                 addDecided(connection, statement);
             }
+            addIdleColumns(connection, statement);
             // Files of earlier builds have no such index; those builds do without it.
             statement.execute("CREATE INDEX IF NOT EXISTS hint_of_key ON hint (target, map, storage_key)");
         }
@@ -288,6 +294,18 @@ public final class SqliteHintStore implements HintStore {
         statement.execute("PRAGMA user_version = " + SCHEMA_VERSION);
         connection.commit();
         connection.setAutoCommit(true);
+    }
+
+    /** The schema version stays, because earlier releases can use a file with these columns. */
+    private static void addIdleColumns(Connection connection, Statement statement) throws SQLException {
+        if (SqliteFiles.number(statement, "SELECT count(*) FROM pragma_table_info('hint') WHERE name = 'extension'")
+                == 0) {
+            connection.setAutoCommit(false);
+            statement.execute("ALTER TABLE hint ADD COLUMN idle_limit INTEGER NOT NULL DEFAULT 0");
+            statement.execute("ALTER TABLE hint ADD COLUMN extension INTEGER NOT NULL DEFAULT -1");
+            connection.commit();
+            connection.setAutoCommit(true);
+        }
     }
 
     private <T> T inTransaction(Work<T> work) throws SQLException {

@@ -7,19 +7,21 @@ import io.kvmesh.model.NodeId;
 import io.kvmesh.model.Version;
 import io.kvmesh.storage.record.Varints;
 import java.util.Arrays;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The form of a record in a frame, and the record of a segment that is read just now. Not safe for several threads.
  *
  * <p>Flags (1), key size (varint), key, stamp less that of the record before it (signed varint; not in the first record
- * of a frame), expiry less stamp (signed varint, if flagged), origin (8, if it is another member than the one whose log
- * this is), value size (varint) and value (not in a tombstone).
+ * of a frame), expiry less stamp (signed varint, if flagged), limit and extension of an idle time (varints, if
+ * flagged), origin (8, if it is another member than the one whose log this is), value size (varint) and value (not in a tombstone).
  */
 final class LogRecord {
     private static final int FLAG_TOMBSTONE = 1;
     private static final int FLAG_EXPIRY = 2;
     private static final int FLAG_ORIGIN = 4;
-    private static final int FLAGS_KNOWN = FLAG_TOMBSTONE | FLAG_EXPIRY | FLAG_ORIGIN;
+    private static final int FLAG_IDLE = 8;
+    private static final int FLAGS_KNOWN = FLAG_TOMBSTONE | FLAG_EXPIRY | FLAG_ORIGIN | FLAG_IDLE;
     private static final int ORIGIN_BYTES = 8;
     private static final int SIZE_BYTES_MAX = 5;
     /** What a record takes at most beyond key and value. */
@@ -34,6 +36,7 @@ final class LogRecord {
     private int valueAt;
     private int flags;
     private long expiryStep;
+    private Cell.@Nullable Idle idle;
     private NodeId origin;
     private long stampMicros;
 
@@ -45,7 +48,8 @@ final class LogRecord {
     }
 
     static long bytesMax(Key key, Cell cell) {
-        return OVERHEAD_BYTES_MAX + (long) key.length() + (cell.isTombstone() ? 0 : cell.value().length);
+        int idleBytes = cell.idle() == null ? 0 : 2 * Varints.BYTES_MAX;
+        return OVERHEAD_BYTES_MAX + idleBytes + (long) key.length() + (cell.isTombstone() ? 0 : cell.value().length);
     }
 
     /** Writes the first record of a frame, whose stamp stands elsewhere, and returns the position behind it. */
@@ -74,6 +78,11 @@ final class LogRecord {
         if (cell.expiryMicros() != Cell.NEVER) {
             at = Varints.put(target, at, unsigned(cell.expiryMicros() - version.timestampMicros()));
         }
+        Cell.Idle idle = cell.idle();
+        if (idle != null) {
+            at = Varints.put(target, at, idle.limitMicros());
+            at = Varints.put(target, at, idle.extensionMillis());
+        }
         if (!version.origin().equals(node)) {
             LogFormat.setLong(target, at, version.origin().value());
             at += ORIGIN_BYTES;
@@ -90,6 +99,7 @@ final class LogRecord {
     private static int flags(Cell cell, NodeId node) {
         return (cell.isTombstone() ? FLAG_TOMBSTONE : 0)
                 | (cell.expiryMicros() != Cell.NEVER ? FLAG_EXPIRY : 0)
+                | (cell.idle() != null ? FLAG_IDLE : 0)
                 | (cell.version().origin().equals(node) ? 0 : FLAG_ORIGIN);
     }
 
@@ -139,6 +149,7 @@ final class LogRecord {
         if ((flags & FLAG_EXPIRY) != 0 && stampMicros + expiryStep < 0) {
             throw new MalformedBytesException("a record has the negative expiry " + (stampMicros + expiryStep));
         }
+        idle = (flags & FLAG_IDLE) != 0 ? new Cell.Idle(readNumber(), readNumber()) : null;
         origin = node;
         if ((flags & FLAG_ORIGIN) != 0) {
             need(ORIGIN_BYTES);
@@ -191,7 +202,7 @@ final class LogRecord {
         }
         byte[] value = Arrays.copyOfRange(bytes, valueAt, at);
         return (flags & FLAG_EXPIRY) != 0
-                ? Cell.expiring(value, version, stampMicros + expiryStep)
+                ? Cell.expiring(value, version, stampMicros + expiryStep, idle)
                 : Cell.of(value, version);
     }
 }

@@ -17,6 +17,7 @@ import java.util.Arrays;
 public final class RecordView {
     private static final byte[] NO_BYTES = {};
     private static final NodeId NO_ORIGIN = new NodeId(0);
+    private static final long NOT_IDLE = -1;
     private static final int KEY_BYTES_MIN = 64;
     /** What of a key is compared as two numbers. */
     private static final int NUMBER_BYTES = 2 * Long.BYTES;
@@ -37,6 +38,8 @@ public final class RecordView {
     private NodeId origin = NO_ORIGIN;
     private boolean tombstone;
     private long expiryMicros = Cell.NEVER;
+    private long limitMicros = Cell.NEVER;
+    private long extensionMillis = NOT_IDLE;
 
     /** The array that begins with the key. */
     public byte[] key() {
@@ -109,6 +112,26 @@ public final class RecordView {
         return expiryMicros;
     }
 
+    /** Whether the record has the fields of {@link Cell.Idle}. A value keeps them when it expires into a tombstone. */
+    public boolean isIdle() {
+        return extensionMillis != NOT_IDLE;
+    }
+
+    /** See {@link Cell.Idle}. Only if {@link #isIdle}. */
+    public long limitMicros() {
+        return limitMicros;
+    }
+
+    /** See {@link Cell.Idle}. Only if {@link #isIdle}. */
+    public long extensionMillis() {
+        return extensionMillis;
+    }
+
+    /** The member that wrote the record: the origin without its renewals. */
+    public NodeId writer() {
+        return isIdle() ? origin.plus(-extensionMillis) : origin;
+    }
+
     /** The order in which cells of one key win, as {@link Cell#newest} has it: positive if this one wins. */
     public int compareCell(RecordView other) {
         int order = Long.compare(timestampMicros, other.timestampMicros);
@@ -119,13 +142,14 @@ public final class RecordView {
         if (tombstone || other.tombstone) {
             return Boolean.compare(tombstone, other.tombstone);
         }
-        return Arrays.compareUnsigned(
+        order = Arrays.compareUnsigned(
                 value,
                 valueOffset,
                 valueOffset + valueLength,
                 other.value,
                 other.valueOffset,
                 other.valueOffset + other.valueLength);
+        return order != 0 ? order : Long.compare(extensionMillis, other.extensionMillis);
     }
 
     /** A key of its own. */
@@ -140,7 +164,8 @@ public final class RecordView {
             return Cell.tombstone(version);
         }
         byte[] copy = Arrays.copyOfRange(value, valueOffset, valueOffset + valueLength);
-        return isExpiring() ? Cell.expiring(copy, version, expiryMicros) : Cell.of(copy, version);
+        return Cell.expiring(
+                copy, version, expiryMicros, isIdle() ? new Cell.Idle(limitMicros, extensionMillis) : null);
     }
 
     /** Shows a key with its cell. */
@@ -153,6 +178,9 @@ public final class RecordView {
         timestampMicros = cell.version().timestampMicros();
         origin = cell.version().origin();
         expiryMicros = tombstone ? Cell.NEVER : cell.expiryMicros();
+        Cell.Idle idle = cell.idle();
+        limitMicros = idle == null ? Cell.NEVER : idle.limitMicros();
+        extensionMillis = idle == null ? NOT_IDLE : idle.extensionMillis();
         return this;
     }
 
@@ -171,6 +199,8 @@ public final class RecordView {
         valueOffset = 0;
         valueLength = 0;
         tombstone = true;
+        limitMicros = Cell.NEVER;
+        extensionMillis = extensionMillis > 0 ? extensionMillis : NOT_IDLE;
         expiryMicros = Cell.NEVER;
     }
 
@@ -259,5 +289,12 @@ public final class RecordView {
         valueLength = length;
         tombstone = isTombstone;
         expiryMicros = shownExpiryMicros;
+        extensionMillis = NOT_IDLE;
+    }
+
+    /** Adds the fields of {@link Cell.Idle} to what {@link #showValue} has shown. */
+    public void showIdle(long shownLimitMicros, long shownExtensionMillis) {
+        limitMicros = shownLimitMicros;
+        extensionMillis = shownExtensionMillis;
     }
 }

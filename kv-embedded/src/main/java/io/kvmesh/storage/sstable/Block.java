@@ -26,6 +26,7 @@ import org.jspecify.annotations.Nullable;
 final class Block {
     static final int FORM_WIDE = 1;
     static final int FORM_EXPIRY = 2;
+    static final int FORM_IDLE = 4;
     static final int FLAG_TOMBSTONE = 1;
     static final int FLAG_EXPIRY = 2;
     static final int ORIGIN_SHIFT = 2;
@@ -52,6 +53,7 @@ final class Block {
     private final byte[] bytes;
     private final NodeId[] origins;
     private final boolean wide;
+    private final boolean hasIdle;
     private final long timestampBase;
     private final long timeToLiveBase;
     private final int prefixAt;
@@ -71,12 +73,13 @@ final class Block {
             throw new MalformedBytesException("a block has only " + length + " bytes");
         }
         int form = bytes[0];
-        if ((form & ~(FORM_WIDE | FORM_EXPIRY)) != 0) {
+        if ((form & ~(FORM_WIDE | FORM_EXPIRY | FORM_IDLE)) != 0) {
             throw new MalformedBytesException("a block has the unknown form " + (form & 0xFF));
         }
         this.bytes = bytes;
         this.origins = origins;
         this.wide = (form & FORM_WIDE) != 0;
+        this.hasIdle = (form & FORM_IDLE) != 0;
         this.timestampBase = (long) LONGS.get(bytes, 1);
         boolean expiring = (form & FORM_EXPIRY) != 0;
         int at = 1 + Long.BYTES + (expiring ? Long.BYTES : 0);
@@ -274,6 +277,12 @@ final class Block {
         Version version = version(flagsAt, end);
         int valueAt = timestampAt(flagsAt, end);
         valueAt = Varints.skip(bytes, valueAt, end);
+        Cell.Idle idle = null;
+        if (hasIdle) {
+            long extensionMillis = extensionMillis(valueAt, end);
+            idle = extensionMillis < 0 ? null : new Cell.Idle(limitMicros(valueAt, end), extensionMillis);
+            valueAt = skipIdle(valueAt, end);
+        }
         if ((flags & FLAG_TOMBSTONE) != 0) {
             if (valueAt != end) {
                 throw new MalformedBytesException("a tombstone has a value or expires");
@@ -285,7 +294,7 @@ final class Block {
         }
         long expiryMicros = expiry(version.timestampMicros(), valueAt, end);
         valueAt = Varints.skip(bytes, valueAt, end);
-        return Cell.expiring(Arrays.copyOfRange(bytes, valueAt, end), version, expiryMicros);
+        return Cell.expiring(Arrays.copyOfRange(bytes, valueAt, end), version, expiryMicros, idle);
     }
 
     /** Shows a record, whose checksum is compared before. */
@@ -327,14 +336,33 @@ final class Block {
         int flags = bytes[flagsAt];
         int at = timestampAt(flagsAt, end);
         long timestampMicros = timestampBase + Varints.get(bytes, at, end);
-        view.showVersion(timestampMicros, origin(flagsAt, end));
-        at = Varints.skip(bytes, at, end);
+        int idleAt = Varints.skip(bytes, at, end);
+        long extensionMillis = hasIdle ? extensionMillis(idleAt, end) : -1;
+        view.showVersion(timestampMicros, origin(flagsAt, end).plus(Math.max(0, extensionMillis)));
+        at = hasIdle ? skipIdle(idleAt, end) : idleAt;
         long expiryMicros = Cell.NEVER;
         if ((flags & FLAG_EXPIRY) != 0) {
             expiryMicros = expiry(timestampMicros, at, end);
             at = Varints.skip(bytes, at, end);
         }
         view.showValue(bytes, at, end - at, (flags & FLAG_TOMBSTONE) != 0, expiryMicros);
+        if (extensionMillis >= 0) {
+            view.showIdle(limitMicros(idleAt, end), extensionMillis);
+        }
+    }
+
+    /** Negative if the record has no idle time. */
+    private long extensionMillis(int idleAt, int end) {
+        return Varints.get(bytes, idleAt, end) - 1;
+    }
+
+    private long limitMicros(int idleAt, int end) {
+        return Varints.get(bytes, Varints.skip(bytes, idleAt, end), end);
+    }
+
+    private int skipIdle(int idleAt, int end) {
+        int at = Varints.skip(bytes, idleAt, end);
+        return extensionMillis(idleAt, end) < 0 ? at : Varints.skip(bytes, at, end);
     }
 
     /** Compares the key of a record with that which a view shows. */
@@ -370,8 +398,10 @@ final class Block {
     }
 
     private Version version(int flagsAt, int end) {
-        long timestampMicros = timestampBase + Varints.get(bytes, timestampAt(flagsAt, end), end);
-        return new Version(timestampMicros, origin(flagsAt, end));
+        int at = timestampAt(flagsAt, end);
+        long timestampMicros = timestampBase + Varints.get(bytes, at, end);
+        long extensionMillis = hasIdle ? Math.max(0, extensionMillis(Varints.skip(bytes, at, end), end)) : 0;
+        return new Version(timestampMicros, origin(flagsAt, end).plus(extensionMillis));
     }
 
     private long expiry(long timestampMicros, int at, int end) {

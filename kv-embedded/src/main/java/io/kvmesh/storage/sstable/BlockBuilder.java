@@ -27,6 +27,10 @@ final class BlockBuilder {
     private int[] valueEnds = new int[64];
     private long[] timestamps = new long[64];
     private long[] timesToLive = new long[64];
+    /** Negative for a record without an idle time. */
+    private long[] extensionsMillis = new long[64];
+
+    private long[] limitsMicros = new long[64];
     private int[] origins = new int[64];
     private byte[] flags = new byte[64];
 
@@ -36,6 +40,9 @@ final class BlockBuilder {
     private long timeToLiveMin;
     private long timeToLiveMax;
     private boolean expiring;
+
+    /** What the fields of idle times take; 0 if no record has them. */
+    private int idleBytes;
 
     private byte[] block = new byte[4 * 1024];
     private int[] starts = new int[64];
@@ -67,6 +74,7 @@ final class BlockBuilder {
                 - count * shared
                 + valueBytes
                 + count * each
+                + idleBytes
                 + Block.COUNT_BYTES;
     }
 
@@ -100,6 +108,11 @@ final class BlockBuilder {
         timestamps[records] = timestamp;
         timestampMin = records == 0 ? timestamp : Math.min(timestampMin, timestamp);
         timestampMax = records == 0 ? timestamp : Math.max(timestampMax, timestamp);
+        extensionsMillis[records] = record.isIdle() ? record.extensionMillis() : -1;
+        if (record.isIdle()) {
+            limitsMicros[records] = record.limitMicros();
+            idleBytes += Varints.sizeBytes(record.extensionMillis() + 1) + Varints.sizeBytes(record.limitMicros());
+        }
         if (record.isExpiring()) {
             // May wrap around; the reader's sum does so, too.
             long timeToLive = record.expiryMicros() - timestamp;
@@ -118,6 +131,8 @@ final class BlockBuilder {
             valueEnds = Arrays.copyOf(valueEnds, more);
             timestamps = Arrays.copyOf(timestamps, more);
             timesToLive = Arrays.copyOf(timesToLive, more);
+            extensionsMillis = Arrays.copyOf(extensionsMillis, more);
+            limitsMicros = Arrays.copyOf(limitsMicros, more);
             origins = Arrays.copyOf(origins, more);
             flags = Arrays.copyOf(flags, more);
         }
@@ -132,6 +147,7 @@ final class BlockBuilder {
     int build() {
         long atMost = Block.HEAD_BYTES_MAX + sharedBytes + (long) keyEnds[records - 1] + valueEnds[records - 1];
         atMost += records * (long) Block.RECORD_OVERHEAD_MAX;
+        atMost += idleBytes == 0 ? 0 : idleBytes + records;
         boolean wide = atMost > SHORT_OFFSET_MAX;
         int room = Math.toIntExact(atMost + records * (long) Integer.BYTES + Block.COUNT_BYTES);
         block = block.length >= room ? block : new byte[room];
@@ -156,7 +172,8 @@ final class BlockBuilder {
     }
 
     private int putHead(boolean wide) {
-        block[0] = (byte) ((expiring ? Block.FORM_EXPIRY : 0) | (wide ? Block.FORM_WIDE : 0));
+        int form = (expiring ? Block.FORM_EXPIRY : 0) | (wide ? Block.FORM_WIDE : 0);
+        block[0] = (byte) (form | (idleBytes > 0 ? Block.FORM_IDLE : 0));
         LONGS.set(block, 1, timestampMin);
         int at = 1 + Long.BYTES;
         if (expiring) {
@@ -181,6 +198,10 @@ final class BlockBuilder {
             at = Varints.put(block, at, origin - Block.ORIGIN_ESCAPE);
         }
         at = Varints.put(block, at, timestamps[record] - timestampMin);
+        if (idleBytes > 0) {
+            at = Varints.put(block, at, extensionsMillis[record] + 1);
+            at = extensionsMillis[record] < 0 ? at : Varints.put(block, at, limitsMicros[record]);
+        }
         if ((flags[record] & Block.FLAG_EXPIRY) != 0) {
             at = Varints.put(block, at, timesToLive[record] - timeToLiveMin);
         }
@@ -201,6 +222,7 @@ final class BlockBuilder {
     void reset() {
         records = 0;
         expiring = false;
+        idleBytes = 0;
         timestampMin = 0;
         timestampMax = 0;
     }

@@ -17,6 +17,9 @@ import org.jspecify.annotations.Nullable;
 final class TableFormat {
     static final long MAGIC = 0x4B564D5353540D0AL;
     static final int VERSION = 3;
+    /** Only a table with idle times has it, so that earlier releases can still read all others. */
+    static final int VERSION_WITH_IDLE = 4;
+
     static final int CRC_BYTES = 4;
     /** Compression (1) and CRC (4) behind each block. */
     static final int BLOCK_TRAILER_BYTES = 1 + CRC_BYTES;
@@ -37,12 +40,12 @@ final class TableFormat {
     /** The last bytes of the file. */
     record Footer(Section index, Section bloom, Section origins, Section properties, long tableId) {
 
-        byte[] encode() {
+        byte[] encode(int version) {
             ByteWriter writer = new ByteWriter(FOOTER_BYTES);
             for (Section section : new Section[] {index, bloom, origins, properties}) {
                 writer.putLong(section.offset()).putInt(section.length());
             }
-            writer.putLong(tableId).putInt(FOOTER_BYTES).putInt(VERSION);
+            writer.putLong(tableId).putInt(FOOTER_BYTES).putInt(version);
             writer.putInt(crc(tableId, 0, writer.array(), 0, writer.length()));
             return writer.putLong(MAGIC).toBytes();
         }
@@ -65,9 +68,10 @@ final class TableFormat {
                 throw new CorruptDataException("SSTable " + file + " has no intact footer at its end: the file is"
                         + " damaged, or a newer library wrote it");
             }
-            if (version != VERSION) {
-                throw new StoreException("SSTable " + file + " has format version " + version
-                        + ", this library reads version " + VERSION + ": open it with a newer library");
+            if (version != VERSION && version != VERSION_WITH_IDLE) {
+                throw new StoreException(
+                        "SSTable " + file + " has format version " + version + ", this library reads versions "
+                                + VERSION + " and " + VERSION_WITH_IDLE + ": open it with a newer library");
             }
             return footer;
         }

@@ -58,6 +58,7 @@ public final class TableWriter {
     private @Nullable Key first;
     private byte[] last = {};
     private int lastLength;
+    private boolean hasIdle;
 
     /** With the options of a map that chose none. */
     public TableWriter(AppendFile file, long tableId, MapId map, int blockBytes) {
@@ -94,7 +95,8 @@ public final class TableWriter {
                     ? Arrays.copyOf(record.key(), record.keyLength())
                     : TableIndex.separator(last, lastLength, record.key(), record.keyLength());
         }
-        block.add(record, origins.numberOf(record.origin()));
+        block.add(record, origins.numberOf(record.writer()));
+        hasIdle |= record.isIdle();
         bloom.add(BloomFilter.hash(record.key(), record.keyLength()));
         properties.add(record);
         if (last.length < record.keyLength()) {
@@ -194,7 +196,7 @@ public final class TableWriter {
         built.encode(content);
         Section propertiesSection = appendSection(content);
         Footer footer = new Footer(indexSection, bloomSection, originsSection, propertiesSection, tableId);
-        output.putBytes(footer.encode());
+        output.putBytes(footer.encode(hasIdle ? TableFormat.VERSION_WITH_IDLE : TableFormat.VERSION));
         writeOut();
         file.sync();
         return built;

@@ -7,6 +7,7 @@ import io.kvmesh.metadata.Hint;
 import io.kvmesh.metadata.HintStoreException;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
+import io.kvmesh.model.Lifetime;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.Version;
@@ -19,6 +20,7 @@ import java.sql.SQLException;
 import java.sql.Statement;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -36,6 +38,19 @@ class SqliteHintStoreTest {
                 .isInstanceOf(HintStoreException.class)
                 .hasMessageContaining(
                         "hints.db has schema version 3, but this version of KvMesh reads versions up to 2");
+    }
+
+    @Test
+    void theHintOfARenewalReplacesThoseOfItsWrite() {
+        Lifetime lifetime = new Lifetime(9_000_000, 1_000_000);
+        Cell cell = lifetime.cell(new byte[] {1}, new Version(2, new NodeId(7)), 2, null);
+        try (SqliteHintStore store = SqliteHintStore.open(directory)) {
+            for (long nowMicros = 500_000; nowMicros <= 1_500_000; nowMicros += 500_000) {
+                cell = Objects.requireNonNull(lifetime.renewed(cell, nowMicros, node -> true));
+                store.add(List.of(Hint.of(TARGET, new MapId(1), Key.of(1, new byte[] {1}), cell, 2, true)));
+            }
+            assertThat(store.page(TARGET, 0, 10, 1_000)).extracting(Hint::cell).containsExactly(cell);
+        }
     }
 
     @Test

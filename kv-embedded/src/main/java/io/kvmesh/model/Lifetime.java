@@ -1,0 +1,88 @@
+package io.kvmesh.model;
+
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * When values expire: at the end of their TTL or of their idle time, whichever comes first. Immutable.
+ *
+ * @param timeToLiveMicros counted from the write; {@link Cell#NEVER} for none, or {@link #INHERITED}
+ * @param idleMicros counted from the last use; {@link Cell#NEVER} for none
+ */
+public record Lifetime(long timeToLiveMicros, long idleMicros) {
+    /** A TTL that ends when that of the replaced value ends. */
+    public static final long INHERITED = -1;
+
+    /** A use is recorded once one of so many parts of the idle time has passed, because each renewal is a write. */
+    private static final int IDLE_PARTS = 64;
+
+    /** The cell of a write. */
+    public Cell cell(byte[] value, Version version, long nowMicros, @Nullable Cell replaced) {
+        long limitMicros;
+        if (timeToLiveMicros == INHERITED) {
+            limitMicros = replaced == null ? Cell.NEVER : inheritedLimitMicros(replaced);
+        } else {
+            limitMicros = timeToLiveMicros == Cell.NEVER ? Cell.NEVER : nowMicros + timeToLiveMicros;
+        }
+        return idleMicros == Cell.NEVER
+                ? Cell.expiring(value, version, limitMicros)
+                : Cell.expiring(value, version, expiryMicros(nowMicros, limitMicros), new Cell.Idle(limitMicros, 0));
+    }
+
+    private long inheritedLimitMicros(Cell replaced) {
+        Cell.Idle idle = replaced.idle();
+        if (idle != null && idleMicros != Cell.NEVER) {
+            return idle.limitMicros();
+        }
+        return spansIdleTime(replaced) ? Cell.NEVER : replaced.expiryMicros();
+    }
+
+    /**
+     * What a use makes of a cell; null if there is nothing to renew.
+     *
+     * @param isMember tells the origin of a write from that of a renewal
+     */
+    public @Nullable Cell renewed(Cell cell, long nowMicros, Predicate<NodeId> isMember) {
+        if (idleMicros == Cell.NEVER || cell.expiryMicros() == Cell.NEVER || !cell.isLive(nowMicros)) {
+            return null;
+        }
+        Cell.Idle idle = cell.idle();
+        long limitMicros;
+        if (idle != null) {
+            limitMicros = idle.limitMicros();
+        } else if (spansIdleTime(cell)
+                || (spanMicros(cell) > idleMicros
+                        && !isMember.test(cell.version().origin()))) {
+            // A member of protocol version 5 wrote it with the idle time, or stored a renewal without its fields.
+            limitMicros =
+                    timeToLiveMicros == Cell.NEVER ? Cell.NEVER : cell.version().timestampMicros() + timeToLiveMicros;
+        } else {
+            return null;
+        }
+        long untilMicros = expiryMicros(nowMicros, limitMicros);
+        long gainMicros = untilMicros - cell.expiryMicros();
+        if (gainMicros < 1_000 || (gainMicros < precisionMicros() && untilMicros != limitMicros)) {
+            return null;
+        }
+        return cell.renewed(gainMicros / 1_000, limitMicros);
+    }
+
+    /** By how much a value may expire too early, counted from its last use. */
+    public long precisionMicros() {
+        return idleMicros / IDLE_PARTS;
+    }
+
+    private long expiryMicros(long usedMicros, long limitMicros) {
+        return limitMicros == Cell.NEVER ? usedMicros + idleMicros : Math.min(limitMicros, usedMicros + idleMicros);
+    }
+
+    /** Whether the expiry is one idle time after the timestamp, which may lie a little ahead of the writer's clock. */
+    private boolean spansIdleTime(Cell cell) {
+        long toleranceMicros = Math.min(HybridClock.AHEAD_MICROS_MAX, idleMicros / 8);
+        return idleMicros != Cell.NEVER && Math.abs(spanMicros(cell) - idleMicros) <= toleranceMicros;
+    }
+
+    private static long spanMicros(Cell cell) {
+        return cell.expiryMicros() - cell.version().timestampMicros();
+    }
+}
