@@ -20,7 +20,7 @@ import org.jspecify.annotations.Nullable;
  *   <li>A call for many keys is cut into windows, by number and by bytes. The requests of a window go to each member
  *       in one frame.
  *   <li>Windows and large values of all callers take half of what may be under way to a peer. The other half is for
- *       single small calls, and for replicas that answer after the quorum.
+ *       single small calls, which {@link CallSlots} paces, and for replicas that answer after the quorum.
  *   <li>A caller waits for room in the order of arrival, and the time of its operations begins only then.
  * </ol>
  */
@@ -30,7 +30,7 @@ public final class BulkCalls {
 
     private static final int WINDOW_OPERATIONS_MAX = 256;
 
-    /** A single value below this takes no room: threads cannot bring enough of them at once. */
+    /** A single value below this takes no room: {@link CallSlots} admits too few of them at once. */
     private static final int LARGE_BYTES = 64 << 10;
 
     /** More than this keeps no line busier, and only makes each operation take longer. */
@@ -67,13 +67,18 @@ public final class BulkCalls {
         context.messenger().bundle(beginning);
     }
 
+    /** Makes a blocking call of one key. It waits as in {@link #inWindow} if its value is large. */
+    public <T extends @Nullable Object> T inTurn(int count, long sumBytes, Supplier<T> call) {
+        return count <= 1 && sumBytes < LARGE_BYTES ? call.get() : inWindow(count, sumBytes, call);
+    }
+
     /**
      * Makes a call that waits for its operations, once there is room for them.
      *
      * @throws OverloadedException if none of the calls before it succeeds for the time of an operation
      */
-    public <T extends @Nullable Object> T inTurn(int count, long sumBytes, Supplier<T> call) {
-        if ((count <= 1 && sumBytes < LARGE_BYTES) || context.isAlone()) {
+    public <T extends @Nullable Object> T inWindow(int count, long sumBytes, Supplier<T> call) {
+        if (count == 0 || context.isAlone()) {
             return call.get();
         }
         Room room = new Room(count, sumBytes, new Signal());
@@ -155,7 +160,7 @@ public final class BulkCalls {
 
         /** Returns when all have ended, and throws the first failure with the others as suppressed ones. */
         public void finish() {
-            inTurn(window.size(), windowBytes, this::makeAll);
+            inWindow(window.size(), windowBytes, this::makeAll);
             window.clear();
             windowBytes = 0;
         }

@@ -43,6 +43,9 @@ public final class Coordinator implements Settler {
     /** How many keys {@link #readAll} takes at once. */
     public static final int KEYS_READ_MAX = ManyKeys.KEYS_MAX;
 
+    /** A read of many keys sends one request to a replica, and then reads doubtful keys singly, many at once. */
+    private static final int READ_ALL_SLOTS_MAX = 16;
+
     private final CoordinatorContext context;
     private final KeyQueues queues;
     private final LocalTurns turns;
@@ -88,6 +91,10 @@ public final class Coordinator implements Settler {
         return bulk;
     }
 
+    CoordinatorContext context() {
+        return context;
+    }
+
     /**
      * Begins the operation of an asynchronous call, unless the {@link LoadShedder} refuses it. The future completes on
      * the callback lane, and fails with the very exception that {@link Operation#await} would throw.
@@ -130,15 +137,64 @@ public final class Coordinator implements Settler {
             Quorum quorum,
             boolean awaited,
             long deadlineNanos) {
+        Step<Void> write = value == null ? Step.write(null, null) : Step.write(value, null, timeToLiveMicros);
+        return write(map, key, write, level, quorum, awaited, deadlineNanos);
+    }
+
+    /** Starts a blind write of what a step says. */
+    public Operation<Void> write(
+            MapDescriptor map,
+            Key key,
+            Step<Void> write,
+            ConsistencyLevel level,
+            Quorum quorum,
+            boolean awaited,
+            long deadlineNanos) {
         if (!level.isMajority() && !wroteLoosely) {
             wroteLoosely = true;
         }
-        Step<Void> write = value == null ? Step.write(null, null) : Step.write(value, null, timeToLiveMicros);
-        KeyCall call = new KeyCall(context, map, key, level, deadlineNanos);
         // A level that needs more than one replica is refused below, as in a mesh that has too few.
         if (alone && level.required(1) <= 1) {
-            return writeAlone(call, write, awaited);
+            return writeAlone(new KeyCall(context, map, key, level, deadlineNanos), write, awaited);
         }
+        if (!awaited || !needsSlot()) {
+            return writeOnMesh(new KeyCall(context, map, key, level, deadlineNanos), write, quorum);
+        }
+        long untilNanos = takeSlot(deadlineNanos);
+        Operation<Void> operation = null;
+        try {
+            operation = writeOnMesh(new KeyCall(context, map, key, level, untilNanos), write, quorum);
+            return operation;
+        } finally {
+            passSlotTo(operation);
+        }
+    }
+
+    private boolean needsSlot() {
+        return !alone && context.blocking().mayWait();
+    }
+
+    /** Returns the deadline of the call, which is a new one if the call had to wait. */
+    private long takeSlot(long deadlineNanos) {
+        if (context.slots().tryEnter()) {
+            return deadlineNanos;
+        }
+        context.slots().enter();
+        return deadlineFromNow();
+    }
+
+    /** @param started null if the operation was refused at its start */
+    private void passSlotTo(@Nullable Operation<?> started) {
+        if (started == null) {
+            context.slots().leaveFailed();
+        } else {
+            started.holdSlot();
+        }
+    }
+
+    private Operation<Void> writeOnMesh(KeyCall call, Step<Void> write, Quorum quorum) {
+        Key key = call.key();
+        ConsistencyLevel level = call.level();
         boolean sloppy = quorum == Quorum.SLOPPY || level == ConsistencyLevel.ANY;
         // A level such as TWO may be a majority of this key's replicas, and a sloppy quorum may have no fallbacks.
         if ((level.isMajority() && !sloppy)
@@ -229,7 +285,7 @@ public final class Coordinator implements Settler {
 
     /** Whether this member's copy is enough for a read, and has been a replica since that state of the ring. */
     private boolean answersAlone(int partition, RingEpoch since, ConsistencyLevel level) {
-        return context.plans().ofRead(context.view().get(), partition, level).isSatisfiedBy(context.self())
+        return isAnsweredHere(partition, level)
                 && context.replica().fence().admitRead(partition, since) == RingFence.Verdict.SERVED;
     }
 
@@ -267,8 +323,32 @@ public final class Coordinator implements Settler {
         if (isCacheable(level, stalenessNanos) && cache.isMissedAgain(map.id(), key)) {
             operation.fillCache();
         }
-        operation.start(mayBlock);
+        if (mayBlock) {
+            startInTurn(operation, key, level);
+        } else {
+            operation.start(false);
+        }
         return operation;
+    }
+
+    /** A read that this member's copy answers sends no request, and so waits for no other call. */
+    private void startInTurn(ReadOperation operation, Key key, ConsistencyLevel level) {
+        if (!needsSlot() || (!level.isMajority() && isAnsweredHere(key.partition(), level))) {
+            operation.start(true);
+            return;
+        }
+        operation.deadlineNanos = takeSlot(operation.deadlineNanos);
+        ReadOperation started = null;
+        try {
+            operation.start(true);
+            started = operation;
+        } finally {
+            passSlotTo(started);
+        }
+    }
+
+    private boolean isAnsweredHere(int partition, ConsistencyLevel level) {
+        return context.plans().ofRead(context.view().get(), partition, level).isSatisfiedBy(context.self());
     }
 
     /** An operation that has a cached result, so that its future completes as any other does. */
@@ -289,7 +369,7 @@ public final class Coordinator implements Settler {
     /** Starts a read in a thread that may read the disk. */
     public ReadOperation readBlocking(MapDescriptor map, Key key, ConsistencyLevel level, long deadlineNanos) {
         ReadOperation operation = new ReadOperation(context, map, key, level, deadlineNanos);
-        operation.start(true);
+        startInTurn(operation, key, level);
         return operation;
     }
 
@@ -342,7 +422,17 @@ public final class Coordinator implements Settler {
      */
     public <R> Operation<R> change(
             MapDescriptor map, Key key, ConsistencyLevel level, Update<R> update, long deadlineNanos) {
-        return change(map, key, level, update, Where.CALLER, deadlineNanos);
+        if (!needsSlot()) {
+            return change(map, key, level, update, Where.CALLER, deadlineNanos);
+        }
+        long untilNanos = takeSlot(deadlineNanos);
+        Operation<R> operation = null;
+        try {
+            operation = change(map, key, level, update, Where.CALLER, untilNanos);
+            return operation;
+        } finally {
+            passSlotTo(operation);
+        }
     }
 
     /** As {@link #change}, with an update that runs in a thread of the store. */
@@ -449,9 +539,13 @@ public final class Coordinator implements Settler {
      * @param level at which each is read; in a store that is alone it does not matter
      */
     public @Nullable Cell[] readAll(MapDescriptor map, List<Key> keys, ConsistencyLevel level) {
-        return context.isAlone()
-                ? context.engine().readAll(map.id(), keys)
-                : new ManyReads(context, map, level, deadlineFromNow()).read(keys);
+        if (context.isAlone()) {
+            return context.engine().readAll(map.id(), keys);
+        }
+        return context.slots()
+                .<@Nullable Cell[]>inTurn(
+                        Math.min(keys.size(), READ_ALL_SLOTS_MAX),
+                        () -> new ManyReads(context, map, level, deadlineFromNow()).read(keys));
     }
 
     /**
@@ -483,6 +577,7 @@ public final class Coordinator implements Settler {
      * io.kvmesh.api.StoreClosedException}. Idempotent.
      */
     public void close() {
+        context.slots().close();
         context.openOperations().close();
     }
 

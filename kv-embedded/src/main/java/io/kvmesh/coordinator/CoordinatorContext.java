@@ -55,6 +55,7 @@ public record CoordinatorContext(
         BackgroundRepair backgroundRepair,
         SpeculativeDelay speculativeDelay,
         OpenOperations openOperations,
+        CallSlots slots,
         FutureTimestamps futureTimestamps,
         @Nullable PaxosRepair paxosRepair,
         ReplicaPlans plans,
@@ -97,6 +98,7 @@ public record CoordinatorContext(
                         .map(delay -> SpeculativeDelay.fixed(delay.toNanos()))
                         .orElseGet(SpeculativeDelay::followingReads),
                 new OpenOperations(),
+                new CallSlots(clock, blocking, messenger.limits().peerMessagesMax(), operationTimeoutNanos),
                 new FutureTimestamps(engine.generation(), operationTimeoutNanos),
                 null,
                 new ReplicaPlans(view),
@@ -214,6 +216,7 @@ public record CoordinatorContext(
                 backgroundRepair,
                 speculativeDelay,
                 openOperations,
+                slots,
                 futureTimestamps,
                 newRepair,
                 plans,

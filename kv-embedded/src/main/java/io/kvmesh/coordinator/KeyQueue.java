@@ -28,6 +28,9 @@ import org.jspecify.annotations.Nullable;
  * </ol>
  */
 final class KeyQueue extends EventLock {
+    /** With fewer, so many keys could have calls without slots that their rounds overrun a peer's budget. */
+    private static final int BACKLOG_CALLS = 16;
+
     private final KeyQueues queues;
     private final KeyOfMap key;
     private final ArrayDeque<QueuedCall<?>> waiting = new ArrayDeque<>(1);
@@ -177,6 +180,7 @@ final class KeyQueue extends EventLock {
     void onSlowFunction(Batch of, QueuedCall<?> call, long nowNanos) {
         detached.add(call);
         call.slowRuns++;
+        call.onSlowFunction();
         if (!of.bypasses) {
             holder = call;
             if (turn != null) {
@@ -281,6 +285,7 @@ final class KeyQueue extends EventLock {
             }
             keepTurn(nowNanos);
             letCallsBypass(nowNanos);
+            yieldSlots();
             expireFirst(waiting, nowNanos);
             expireFirst(bypassing, nowNanos);
             if (holder != null) {
@@ -344,6 +349,21 @@ final class KeyQueue extends EventLock {
                 all.remove();
                 bypassing.add(call);
             }
+        }
+    }
+
+    /**
+     * Calls in a backlog or behind a slow function send nothing of their own. Their {@link CallSlots} would keep the
+     * calls of all other keys waiting, among them those for which the function waits.
+     */
+    private void yieldSlots() {
+        List<QueuedCall<?>> running = batch == null ? List.of() : batch.calls;
+        QueuedCall<?> any = running.isEmpty() ? waiting.peek() : running.get(0);
+        if (any != null
+                && any.context.slots().hasWaiters()
+                && (running.size() + waiting.size() >= BACKLOG_CALLS || ahead().isAtLeast(Claim.SLOW))) {
+            running.stream().skip(1).forEach(QueuedCall::yieldSlot);
+            waiting.forEach(QueuedCall::yieldSlot);
         }
     }
 

@@ -6,7 +6,7 @@ import java.util.concurrent.TimeUnit;
 
 /**
  * Refuses asynchronous calls at the door while they come faster than the mesh answers. Guarded by its own monitor.
- * Blocking callers need none of this, since each waits for its own call.
+ * Blocking calls wait instead: see {@link CallSlots}.
  *
  * <ol>
  *   <li>All calls are admitted until one fails while a peer's whole budget of them is under way. So a burst or a

@@ -37,6 +37,7 @@ public abstract class Operation<R> extends Signal {
     private long meterBegan;
     private boolean done;
     private boolean open;
+    private boolean hasSlot;
     private @Nullable R result;
     private @Nullable KvException failure;
 
@@ -128,6 +129,39 @@ public abstract class Operation<R> extends Signal {
         }));
     }
 
+    /** Takes over a slot of {@link CallSlots}, and gives it back at the end. */
+    final void holdSlot() {
+        boolean hasFailed;
+        synchronized (this) {
+            if (!done) {
+                hasSlot = true;
+                return;
+            }
+            hasFailed = failure != null;
+        }
+        leaveSlot(hasFailed);
+    }
+
+    /** Gives the slot back before the end. Returns whether the operation had one. */
+    final boolean yieldSlot() {
+        synchronized (this) {
+            if (done || !hasSlot) {
+                return false;
+            }
+            hasSlot = false;
+        }
+        context.slots().leave();
+        return true;
+    }
+
+    private void leaveSlot(boolean hasFailed) {
+        if (hasFailed) {
+            context.slots().leaveFailed();
+        } else {
+            context.slots().leave();
+        }
+    }
+
     /** The deadline has come: fails the operation, or moves the deadline. No effect once it is done. */
     abstract void expire();
 
@@ -213,6 +247,7 @@ public abstract class Operation<R> extends Signal {
         ending();
         Runnable toRun;
         boolean wasOpen;
+        boolean hadSlot;
         synchronized (this) {
             if (done) {
                 return;
@@ -223,6 +258,10 @@ public abstract class Operation<R> extends Signal {
             thrown = throwable;
             toRun = listener;
             wasOpen = open;
+            hadSlot = hasSlot;
+        }
+        if (hadSlot) {
+            leaveSlot(reason != null);
         }
         if (wasOpen) {
             context.openOperations().remove(this);

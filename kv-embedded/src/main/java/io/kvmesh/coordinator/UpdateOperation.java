@@ -40,6 +40,9 @@ abstract class UpdateOperation<R> extends KeyOperation<R> {
     private final Update<R> update;
     private volatile @Nullable Computed<R> computed;
 
+    /** Whether the call gave its slot back while its function ran. */
+    private volatile boolean hasYielded;
+
     /** What the caller's thread is to do next, and what it waits on. Both are guarded by the monitor. */
     private @Nullable Runnable task;
 
@@ -115,7 +118,21 @@ abstract class UpdateOperation<R> extends KeyOperation<R> {
             step = Step.throwing(e);
         }
         computed = new Computed<>(input, Version.of(cell), step);
+        // Thousands of slow functions can return at the same moment.
+        if (hasYielded) {
+            hasYielded = false;
+            if (context.slots().reenter()) {
+                holdSlot();
+            }
+        }
         return step;
+    }
+
+    /** Lets another call have the slot until the function returns. */
+    final void onSlowFunction() {
+        if (yieldSlot()) {
+            hasYielded = true;
+        }
     }
 
     /** Ends the operation with a step that took effect. */

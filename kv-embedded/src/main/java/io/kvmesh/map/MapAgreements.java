@@ -124,11 +124,13 @@ public final class MapAgreements {
             return equals(with(spec));
         }
 
-        /** This one, with what a specification names: one of the times takes the place of the other. */
+        /** This one, with what a specification names. A TTL alone replaces an idle time alone, and vice versa. */
         public Agreement with(MapSpec<?, ?> spec) {
             long newTimeToLiveMicros = spec.timeToLive().map(Agreement::micros).orElse(timeToLiveMicros);
             long newIdleMicros = spec.idleTime().map(Agreement::micros).orElse(idleMicros);
-            if (newTimeToLiveMicros != Cell.NEVER && newIdleMicros != Cell.NEVER) {
+            boolean hasBoth = (timeToLiveMicros != Cell.NEVER && idleMicros != Cell.NEVER)
+                    || (spec.timeToLive().isPresent() && spec.idleTime().isPresent());
+            if (!hasBoth && newTimeToLiveMicros != Cell.NEVER && newIdleMicros != Cell.NEVER) {
                 newTimeToLiveMicros = spec.idleTime().isPresent() ? Cell.NEVER : newTimeToLiveMicros;
                 newIdleMicros = spec.idleTime().isPresent() ? newIdleMicros : Cell.NEVER;
             }

@@ -194,7 +194,7 @@ final class MapBatch<K, V> implements KvBatch<K, V> {
             List<Call<?>> window = window(calls, results.size());
             long bytes = window.stream().mapToLong(this::bytesOf).sum();
             try {
-                results.addAll(state.bulk().inTurn(window.size(), bytes, () -> run(window)));
+                results.addAll(state.bulk().inWindow(window.size(), bytes, () -> run(window)));
             } catch (KvException e) {
                 window.forEach(call -> results.add(call.failed(e)));
             }

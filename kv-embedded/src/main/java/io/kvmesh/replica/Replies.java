@@ -3,10 +3,12 @@ package io.kvmesh.replica;
 import io.kvmesh.api.KvException;
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.MapId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.replica.ReplicaMessages.KeyOfMap;
 import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.replica.RingFence.Verdict;
+import io.kvmesh.storage.DroppedMaps;
 import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.transport.InboundRequest;
 import org.slf4j.Logger;
@@ -49,6 +51,20 @@ public final class Replies {
         ByteWriter reply = request.newReply(SMALL_BYTES + text.length());
         ReplicaMessages.putRingRefusal(reply, verdict.refusal(), text, fence.epoch());
         request.reply(reply);
+    }
+
+    /** As {@link #isKnown}, and refuses a map that was dropped. For requests that callers make. */
+    static boolean isServed(StorageEngine engine, InboundRequest request, KeyOfMap key) {
+        return isKnown(engine, request, key) && !refusesDropped(engine, request, key.map());
+    }
+
+    /** Refuses the request if it names a map that this member stored, and that was dropped. */
+    public static boolean refusesDropped(StorageEngine engine, InboundRequest request, MapId map) {
+        MapDescriptor dropped = engine.droppedMaps().contains(map) ? engine.map(map) : null;
+        if (dropped != null) {
+            refuse(request, DroppedMaps.refusal(dropped));
+        }
+        return dropped != null;
     }
 
     /** Whether the map is known here with the same descriptor; if not, the request is answered so. */

@@ -1,0 +1,221 @@
+package io.kvmesh.coordinator;
+
+import io.kvmesh.api.KvException;
+import io.kvmesh.api.OverloadedException;
+import io.kvmesh.api.StoreClosedException;
+import io.kvmesh.runtime.Blocking;
+import io.kvmesh.runtime.Clock;
+import io.kvmesh.runtime.Signal;
+import java.util.ArrayDeque;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Limits how many blocking calls have requests under way, so that thousands of threads do not overrun a peer's budget.
+ * Safe for any thread. The monitor guards the queue, and is neither taken while the queue is empty nor held in a wait.
+ *
+ * <ol>
+ *   <li>A call takes a slot before it begins. If none is free it waits, in the order of arrival.
+ *   <li>The operation timeout begins when the call has its slot. A waiting call fails only if no other call gets
+ *       anywhere for that long.
+ *   <li>A call gives its slot back when it ends. It does so earlier while its key has a backlog or a slow function, so
+ *       that one key cannot hold up the others.
+ * </ol>
+ */
+final class CallSlots {
+    private static final Logger LOG = LoggerFactory.getLogger(CallSlots.class);
+
+    /** {@link BulkCalls} takes half of a peer's budget. A quarter remains for replies that come after the quorum. */
+    private static final int BUDGET_PARTS = 4;
+
+    private final Clock clock;
+    private final Blocking blocking;
+    private final long timeoutNanos;
+    private final int slotsMax;
+    private final AtomicInteger free;
+    private final ArrayDeque<Waiter> waiting = new ArrayDeque<>();
+    private volatile boolean hasWaiters;
+
+    /** When a call last gave slots back without having failed. Only kept while there are waiters. */
+    private volatile long progressNanos;
+
+    private boolean closed;
+
+    private static final class Waiter extends Signal {
+        final int slots;
+
+        /** Set before the signal fires, unless the store was closed. */
+        boolean isAdmitted;
+
+        Waiter(int slots) {
+            this.slots = slots;
+        }
+    }
+
+    /** @param budget how many requests to one peer may await their replies */
+    CallSlots(Clock clock, Blocking blocking, int budget, long timeoutNanos) {
+        this.clock = clock;
+        this.blocking = blocking;
+        this.timeoutNanos = timeoutNanos;
+        this.slotsMax = Math.max(1, budget / BUDGET_PARTS);
+        this.free = new AtomicInteger(slotsMax);
+    }
+
+    boolean hasWaiters() {
+        return hasWaiters;
+    }
+
+    /** Takes a slot if one is free and no call waits for it. */
+    boolean tryEnter() {
+        return !hasWaiters && tryTake(1);
+    }
+
+    /**
+     * Waits for a slot.
+     *
+     * @throws KvException if it gets none. The call has done nothing then
+     */
+    void enter() {
+        await(enqueue(1, false));
+    }
+
+    /** Waits for a slot ahead of the new calls, for a call that has begun. Returns whether it got one. */
+    boolean reenter() {
+        try {
+            if (!tryEnter()) {
+                await(enqueue(1, true));
+            }
+            return true;
+        } catch (KvException e) {
+            LOG.debug("A call that has begun goes on without a slot", e);
+            return false;
+        }
+    }
+
+    /** Makes a call that may have so many requests under way to one peer. Threads of the store do not wait. */
+    <T extends @Nullable Object> T inTurn(int requests, Supplier<T> call) {
+        if (!blocking.mayWait()) {
+            return call.get();
+        }
+        int slots = Math.min(requests, slotsMax);
+        if (hasWaiters || !tryTake(slots)) {
+            await(enqueue(slots, false));
+        }
+        try {
+            T result = call.get();
+            noteProgress();
+            return result;
+        } finally {
+            giveBack(slots);
+        }
+    }
+
+    /** Gives a slot back, and lets the waiting calls wait for another timeout. */
+    void leave() {
+        noteProgress();
+        giveBack(1);
+    }
+
+    /** Gives back the slot of a call that has failed. */
+    void leaveFailed() {
+        giveBack(1);
+    }
+
+    /** Fails the calls that wait, and those that would. */
+    synchronized void close() {
+        closed = true;
+        waiting.forEach(Signal::fire);
+        waiting.clear();
+    }
+
+    private boolean tryTake(int slots) {
+        for (int left = free.get(); left >= slots; left = free.get()) {
+            if (free.compareAndSet(left, left - slots)) {
+                return true;
+            }
+        }
+        return false;
+    }
+
+    private void noteProgress() {
+        if (hasWaiters) {
+            progressNanos = clock.monotonicNanos();
+        }
+    }
+
+    private void giveBack(int slots) {
+        free.addAndGet(slots);
+        // A waiter sets the flag before it looks for free slots, so one of the two threads sees the other.
+        if (hasWaiters) {
+            admitWaiters();
+        }
+    }
+
+    private synchronized Waiter enqueue(int slots, boolean isFirst) {
+        if (closed) {
+            throw storeClosed();
+        }
+        Waiter waiter = new Waiter(slots);
+        if (isFirst) {
+            waiting.addFirst(waiter);
+        } else {
+            waiting.addLast(waiter);
+        }
+        hasWaiters = true;
+        admitWaiters();
+        return waiter;
+    }
+
+    private synchronized void admitWaiters() {
+        for (Waiter next = waiting.peek(); next != null && tryTake(next.slots); next = waiting.peek()) {
+            waiting.remove();
+            next.isAdmitted = true;
+            next.fire();
+        }
+        hasWaiters = !waiting.isEmpty();
+    }
+
+    private void await(Waiter waiter) {
+        boolean isAdmitted = false;
+        try {
+            long before = progressNanos;
+            while (!blocking.await(waiter, clock.monotonicNanos() + timeoutNanos)) {
+                long latest = progressNanos;
+                if (latest == before) {
+                    throw new OverloadedException("the call waited for other calls, of which none succeeded within "
+                            + timeoutNanos / 1_000_000 + " ms. Nothing was done; retry later.");
+                }
+                before = latest;
+            }
+            isAdmitted = waiter.isAdmitted;
+            if (!isAdmitted) {
+                throw storeClosed();
+            }
+        } catch (InterruptedException e) {
+            OverloadedException failure = new OverloadedException(
+                    "the calling thread was interrupted while it waited for other calls. Nothing was done.");
+            failure.initCause(e);
+            throw failure;
+        } finally {
+            if (!isAdmitted) {
+                cancel(waiter);
+            }
+        }
+    }
+
+    private synchronized void cancel(Waiter waiter) {
+        if (waiter.isAdmitted) {
+            free.addAndGet(waiter.slots);
+        } else {
+            waiting.remove(waiter);
+        }
+        admitWaiters();
+    }
+
+    private static StoreClosedException storeClosed() {
+        return new StoreClosedException("the store was closed while the call waited for other calls");
+    }
+}
