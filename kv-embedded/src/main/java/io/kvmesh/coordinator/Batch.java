@@ -311,7 +311,7 @@ final class Batch implements WriteDriver.Client {
 
     private <R> void take(Evaluation evaluation, QueuedCall<R> call, Step<R> step) {
         if (step.writes()) {
-            evaluation.current = step.cell(evaluation.ballot, context.stamps().nowMicros());
+            evaluation.current = step.cell(evaluation.ballot, context.stamps().nowMicros(), evaluation.current);
             evaluation.lastWriter = call;
             call.wrote = true;
         }

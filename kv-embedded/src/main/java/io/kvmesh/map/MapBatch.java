@@ -132,12 +132,12 @@ final class MapBatch<K, V> implements KvBatch<K, V> {
                 Kind.READ,
                 AS_READ,
                 () -> state.readAsync(storageKey, levels.read(), state.deadlineFromNow()),
-                cell -> decoder.apply(noteRead(storageKey, cell))));
+                cell -> decoder.apply(noteRead(cell))));
     }
 
-    private @Nullable Cell noteRead(Key key, @Nullable Cell cell) {
+    private @Nullable Cell noteRead(@Nullable Cell cell) {
         state.readBytes = readBytesMax.accumulateAndGet(cell == null ? 0 : cell.value().length, Math::max);
-        return state.used(key, cell);
+        return cell;
     }
 
     /** As {@link #get}, with nothing for a value that cannot be decoded. */
