@@ -1,11 +1,13 @@
 # Rules for Prometheus: the alerts that a member raises itself, with the default limits, and one for a member that is gone.
+# They work with scrape intervals of up to one minute.
 groups:
   - name: kvmesh
     rules:
+      # A range of one minute may hold only one sample. The last two samples then give the calls of a minute.
       - alert: KvMeshHighLatency
         expr: |
           kvmesh_call_latency_seconds{quantile="0.99", kind=~"read|write|change"} > 0.05
-          and ignoring (quantile) increase(kvmesh_calls_total[1m]) >= 100
+          and ignoring (quantile) (increase(kvmesh_calls_total[1m]) or 60 * irate(kvmesh_calls_total[5m])) >= 100
         for: 30s
         labels: {severity: warning}
         annotations:
@@ -31,17 +33,18 @@ groups:
         annotations:
           summary: 'Merges of {{ $labels.instance }} are {{ $value | humanize1024 }}B behind'
           description: Raise compactionBytesPerSecond, free the disk, or write less.
+      # Each step is longer than a minute, so that it compares two samples even when a scrape is late.
       - alert: KvMeshHintsGrowing
         expr: |
-          kvmesh_hints_waiting > kvmesh_hints_waiting offset 30s
-          and kvmesh_hints_waiting offset 30s > kvmesh_hints_waiting offset 1m
+          kvmesh_hints_waiting > kvmesh_hints_waiting offset 70s
+          and kvmesh_hints_waiting offset 70s > kvmesh_hints_waiting offset 140s
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} keeps {{ $value }} hints, and ever more'
           description: A replica is down or too slow. Bring it back before hintWindow is over, or repair it afterwards.
-      # The last member has nobody left to miss it.
+      # No other member reports the last one as unreachable.
       - alert: KvMeshNotScraped
-        expr: up == 0 and on (job, instance) last_over_time(kvmesh_held_ratio[1h])
+        expr: up == 0 and on (job, instance) last_over_time(kvmesh_held_ratio[1d])
         for: 30s
         labels: {severity: critical}
         annotations:

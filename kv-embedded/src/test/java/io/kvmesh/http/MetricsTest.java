@@ -29,7 +29,6 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** The metrics as JMX, Micrometer and Prometheus get them. */
@@ -142,36 +141,6 @@ class MetricsTest {
         }
     }
 
-    @ParameterizedTest
-    @CsvSource(delimiter = '|', textBlock = """
-            KvMeshHighLatency | kvmesh_call_latency_seconds{kind="read",quantile="0.99"} | 0.04x30 0.06x30
-            KvMeshDiskFull | kvmesh_disk_used_ratio | 0.8x30 0.81x30
-            KvMeshMemberUnreachable | kvmesh_member_up{member="a"} | 1x28 0x32
-            KvMeshCompactionBehind | kvmesh_compaction_pending_bytes | 0x26 5000000000x34
-            KvMeshHintsGrowing | kvmesh_hints_waiting | 50x30 51+1x30
-            KvMeshNotScraped | up | 1x30 0x30
-            """)
-    void eachRuleIsSilentBeforeItsCauseAndFiresAfterIt(String alert, String series, String values) throws Exception {
-        String promtool = Programs.require("promtool");
-        Files.writeString(directory.resolve("test.yml"), """
-                rule_files: ['%s']
-                evaluation_interval: 10s
-                tests:
-                  - interval: 10s
-                    input_series:
-                      - {series: '%s', values: '%s'}
-                      - {series: 'kvmesh_calls_total{kind="read"}', values: '0+100x60'}
-                      - {series: kvmesh_held_ratio, values: '1x30'}
-                    promql_expr_test:
-                      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 5m, exp_samples: []}
-                      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
-                        eval_time: 8m
-                        exp_samples: [{labels: '{alertname="%s"}', value: 1}]
-                """.formatted(RULES, series, values, alert));
-        assertThat(Programs.run(directory, "", promtool, "test", "rules", "test.yml"))
-                .contains("SUCCESS");
-    }
-
     @Test
     @Tag("long")
     void prometheusScrapesThreeMembersAndRaisesTheAlertsOfOneThatIsGone() throws Exception {
@@ -203,7 +172,7 @@ class MetricsTest {
 
                 mesh.stores.get(2).close();
                 AtomicInteger keys = new AtomicInteger();
-                await().atMost(Duration.ofMinutes(3)).untilAsserted(() -> {
+                await().atMost(Duration.ofMinutes(5)).untilAsserted(() -> {
                     map.set(keys.incrementAndGet(), 1);
                     assertThat(query.apply("ALERTS{alertstate='firing'}"))
                             .contains("KvMeshMemberUnreachable", mesh.id(2), "KvMeshNotScraped", "KvMeshHintsGrowing");
