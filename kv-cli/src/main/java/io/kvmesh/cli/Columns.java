@@ -1,7 +1,6 @@
 package io.kvmesh.cli;
 
 import io.kvmesh.http.Json;
-import java.math.BigDecimal;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -27,13 +26,9 @@ final class Columns {
     /** What a spreadsheet would take for a formula, behind any number of the marks that keep it a text. */
     private static final Pattern FORMULA = Pattern.compile("'*[=+\\-@\\t\\r]");
 
-    private static final Pattern NUMBER = Pattern.compile("[-+]?(\\d+\\.?\\d*|\\.\\d+)([eE][-+]?\\d+)?");
-    private static final Pattern DECIMAL_COMMA = Pattern.compile("[-+]?\\d+,\\d+([eE][-+]?\\d+)?");
+    private static final Pattern PADDING = Pattern.compile("^[\\s\\p{Z}]++|(?<![\\s\\p{Z}])[\\s\\p{Z}]++$");
 
-    /** Reads as a fraction in one country, and as thousands in another. */
-    private static final Pattern AMBIGUOUS = Pattern.compile("[-+]?[1-9]\\d{0,2}[.,]\\d{3}");
-
-    private final Json json = new Json();
+    private final Json json = Json.verbatim();
 
     /** The kind of each column, in their order. */
     private final Map<String, String> kinds = new LinkedHashMap<>();
@@ -73,18 +68,26 @@ final class Columns {
         return name.replaceAll("[\\s\\p{Z}_\\uFEFF-]", "").toLowerCase(Locale.ROOT);
     }
 
-    /** The cells of an entry that a member has listed. Null is an empty cell, and an empty text is one in quotes. */
+    /** Whether blanks in this column are data. In the other columns they are an empty cell. */
+    boolean holdsText(String column) {
+        return "string".equals(kinds.get(column));
+    }
+
+    /** The cells of a key, value and ttl. Null is an empty cell, and an empty text is one in quotes. */
     List<@Nullable Object> cellsOf(Tree entry) {
         List<@Nullable Object> cells = new ArrayList<>();
         kinds.forEach((name, kind) -> {
-            Object plain = (fields.contains(name)
-                            ? entry.at(VALUE).at(name)
-                            : entry.at(name.equals(TTL) ? "ttl_remaining" : name))
-                    .plain();
+            Object plain =
+                    (fields.contains(name) ? entry.at(VALUE) : entry).at(name).plain();
             if (plain == null || (!kind.equals("json") && !(plain instanceof String))) {
                 cells.add(plain);
             } else {
                 String text = kind.equals("json") ? json.text(plain) : (String) plain;
+                if (text.length() == 1 && Character.isSurrogate(text.charAt(0))) {
+                    throw new Failure(
+                            Failure.FAILED,
+                            "column '" + name + "' holds half of a surrogate pair, which CSV cannot; export as jsonl");
+                }
                 cells.add(FORMULA.matcher(text).lookingAt() ? "'" + text : text);
             }
         });
@@ -94,10 +97,9 @@ final class Columns {
     /**
      * Key, value and time to live of a row.
      *
-     * @param decimalMark '.' or ','; 0 if the file does not tell
      * @throws IllegalArgumentException naming the column that cannot be read
      */
-    Map<String, @Nullable Object> entryOf(Map<String, @Nullable String> cells, char decimalMark) {
+    Map<String, @Nullable Object> entryOf(Map<String, @Nullable String> cells, NumberCell.Mark decimalMark) {
         Map<String, @Nullable Object> plain = new LinkedHashMap<>();
         kinds.forEach((name, kind) -> {
             try {
@@ -116,7 +118,7 @@ final class Columns {
         return Json.object(KEY, key, VALUE, isEmptyText ? "" : plain.get(VALUE), TTL, ttl);
     }
 
-    private @Nullable Object plainOf(@Nullable String cell, String kind, char decimalMark) {
+    private @Nullable Object plainOf(@Nullable String cell, String kind, NumberCell.Mark decimalMark) {
         if (cell == null) {
             return null;
         }
@@ -124,35 +126,14 @@ final class Columns {
         if (kind.equals("string")) {
             return text;
         }
-        String bare = text.replaceAll("^[\\s\\p{Z}]+|[\\s\\p{Z}]+$", "");
+        String bare = PADDING.matcher(text).replaceAll("");
         if (bare.isEmpty()) {
             return null;
         }
         return switch (kind) {
             case "json" -> json.parse(bare);
             case "boolean" -> bare.toLowerCase(Locale.ROOT);
-            default -> numberOf(bare.replace('\u2212', '-'), kind, decimalMark);
+            default -> NumberCell.read(bare, kind, decimalMark);
         };
-    }
-
-    /** Texts that are no numbers go on to the member, which knows NaN and says what is wrong with the rest. */
-    private static Object numberOf(String text, String kind, char decimalMark) {
-        boolean isOtherMark = decimalMark == 0 || text.indexOf(decimalMark) < 0;
-        if (AMBIGUOUS.matcher(text).matches() && (isOtherMark || kind.equals("integer"))) {
-            throw new IllegalArgumentException("'" + text
-                    + "' may be a fraction or thousands; write no marks of"
-                    + " thousands, and name the decimal mark with --decimal");
-        }
-        String pointed = decimalMark != '.' && DECIMAL_COMMA.matcher(text).matches() ? text.replace(',', '.') : text;
-        if (kind.equals("integer")
-                && pointed.matches(".*[eE].*")
-                && NUMBER.matcher(pointed).matches()) {
-            throw new IllegalArgumentException("'" + text
-                    + "' is a whole number that a spreadsheet has rounded;"
-                    + " format the column as text, and save it again");
-        }
-        return kind.equals("integer") && pointed.matches("[-+]?\\d{1,18}(\\.0*)?")
-                ? (Object) new BigDecimal(pointed).longValueExact()
-                : pointed;
     }
 }

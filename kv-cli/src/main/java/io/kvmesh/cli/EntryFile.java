@@ -14,10 +14,11 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.Iterator;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.regex.Pattern;
-import java.util.stream.Stream;
+import java.util.Set;
+import java.util.concurrent.atomic.AtomicLong;
 import org.apache.commons.csv.CSVFormat;
 import org.apache.commons.csv.CSVParser;
 import org.apache.commons.csv.CSVRecord;
@@ -25,7 +26,7 @@ import org.apache.commons.csv.QuoteMode;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reads the entries of a file of JSON Lines or CSV, as people and spreadsheets save it. Immutable.
+ * Reads the entries of a file of JSON or CSV, as people and spreadsheets save it. Confined to one thread.
  *
  * <p>The encoding is told by its mark, by the zeros of UTF-16, or by whether it is UTF-8; else it is Windows-1252. The
  * header is the first row that has a cell {@code key} beside another one, and it tells the separator. Empty rows are
@@ -34,12 +35,27 @@ import org.jspecify.annotations.Nullable;
 final class EntryFile {
     private static final List<Character> SEPARATORS = List.of(',', ';', '\t', '|');
     private static final int TITLE_LINES_MAX = 50;
+    private static final int COLUMNS_MAX = 20_000;
     private static final int HEAD_BYTES = 4_096;
+    private static final int PIECE_BYTES = 8_192;
+    private static final int IGNORED_NAMES_MAX = 20;
+    private static final String TTL_REMAINING = "ttl_remaining";
+
+    /** What {@code scan --json} prints can be read, too. */
+    private static final List<String> JSON_FIELDS =
+            List.of(Columns.KEY, Columns.VALUE, Columns.TTL, TTL_REMAINING, "version", "timestamp");
+
+    private static final String HOW_TO_IGNORE = "--ignore-extra-columns skips it";
+
+    /** A character takes up to two bytes of the heap, and a row is copied several times on its way to the member. */
+    private final long rowCharsMax = Math.min(Runtime.getRuntime().maxMemory() / 16, 1 << 26);
 
     private final Path file;
     private final String name;
     private final Charset charset;
-    private final Json json = new Json();
+    private final boolean ignoresExtraColumns;
+    private final Json json = Json.verbatim();
+    private final Set<String> ignored = new LinkedHashSet<>();
 
     /** Takes one entry: key, value and ttl. */
     interface Reading {
@@ -47,14 +63,26 @@ final class EntryFile {
     }
 
     /** @param name how messages call the file */
-    EntryFile(Path file, String name, @Nullable Charset given) throws IOException {
+    EntryFile(Path file, String name, @Nullable Charset given, boolean ignoresExtraColumns) throws IOException {
         this.file = file;
         this.name = name;
+        this.ignoresExtraColumns = ignoresExtraColumns;
         this.charset = given == null ? charsetOf() : given;
     }
 
     Charset charset() {
         return charset;
+    }
+
+    /** The first extra columns that were skipped, in quotes. */
+    List<String> ignoredColumns() {
+        return List.copyOf(ignored);
+    }
+
+    private void ignore(String column) {
+        if (ignored.size() < IGNORED_NAMES_MAX) {
+            ignored.add(Output.quoted(column));
+        }
     }
 
     private Charset charsetOf() throws IOException {
@@ -78,15 +106,35 @@ final class EntryFile {
     private boolean isUtf8() throws IOException {
         long firstOther = 0;
         boolean hasUtf8 = false;
-        try (BufferedReader lines = Files.newBufferedReader(file, StandardCharsets.ISO_8859_1)) {
+        try (InputStream bytes = Files.newInputStream(file)) {
+            // The file is judged line by line, and a long line in pieces that end before the start of a character.
+            byte[] buffer = new byte[PIECE_BYTES];
+            byte[] piece = new byte[2 * PIECE_BYTES];
+            int length = 0;
+            boolean isAscii = true;
             long number = 1;
-            for (String line = lines.readLine(); line != null; line = lines.readLine(), number++) {
-                if (line.chars().anyMatch(c -> c > 0x7F)) {
-                    byte[] bytes = line.getBytes(StandardCharsets.ISO_8859_1);
-                    boolean isValid = Arrays.equals(
-                            new String(bytes, StandardCharsets.UTF_8).getBytes(StandardCharsets.UTF_8), bytes);
-                    hasUtf8 |= isValid;
-                    firstOther = isValid || firstOther > 0 ? firstOther : number;
+            byte before = 0;
+            boolean isAtEnd = false;
+            while (!isAtEnd) {
+                int count = bytes.readNBytes(buffer, 0, buffer.length - 1);
+                isAtEnd = count < buffer.length - 1;
+                if (isAtEnd) {
+                    buffer[count++] = '\n';
+                }
+                for (int i = 0; i < count; i++) {
+                    byte next = buffer[i];
+                    boolean endsLine = next == '\r' || next == '\n';
+                    if (endsLine || length == piece.length || (length >= PIECE_BYTES && (next & 0xC0) != 0x80)) {
+                        boolean isValid = isAscii || isUtf8(Arrays.copyOf(piece, length));
+                        hasUtf8 |= isValid && !isAscii;
+                        firstOther = isValid || firstOther > 0 ? firstOther : number;
+                        length = 0;
+                        isAscii = true;
+                    }
+                    number += endsLine && !(before == '\r' && next == '\n') ? 1 : 0;
+                    piece[length++] = next;
+                    isAscii &= next >= 0;
+                    before = next;
                 }
             }
         }
@@ -94,6 +142,10 @@ final class EntryFile {
             throw wrong(firstOther, "it is not UTF-8, and other lines are; mend it, or name the --encoding");
         }
         return firstOther == 0;
+    }
+
+    private static boolean isUtf8(byte[] bytes) {
+        return Arrays.equals(new String(bytes, StandardCharsets.UTF_8).getBytes(StandardCharsets.UTF_8), bytes);
     }
 
     private BufferedReader open() throws IOException {
@@ -105,69 +157,123 @@ final class EntryFile {
         return text;
     }
 
-    /** Whether the first thing in it begins an object or a list. */
-    boolean looksLikeJson() throws IOException {
+    /** The beginning of the text behind its leading white space. */
+    private String head() throws IOException {
+        StringBuilder head = new StringBuilder();
         try (BufferedReader text = open()) {
-            return text.lines()
-                    .filter(line -> !line.isBlank())
-                    .findFirst()
-                    .orElse("{")
-                    .matches("(?s)\\s*(\\{|\\[\\s*(\\{|$)).*");
-        }
-    }
-
-    void readJsonLines(Reading reading) throws IOException {
-        try (BufferedReader text = open()) {
-            long number = 1;
-            for (String line = text.readLine(); line != null; line = text.readLine(), number++) {
-                // Files that were joined have a mark in their middle.
-                String bare = line.replaceFirst("^\uFEFF", "").strip();
-                if (!bare.isEmpty()) {
-                    reading.accept(number, entryOf(number, bare));
+            for (int next = text.read(); next >= 0 && head.length() < HEAD_BYTES; next = text.read()) {
+                if (!head.isEmpty() || !Character.isWhitespace(next)) {
+                    head.append((char) next);
                 }
             }
         }
+        return head.toString();
     }
 
-    private Map<String, @Nullable Object> entryOf(long number, String line) {
-        Tree entry;
-        try {
-            entry = new Tree(json.parse(line));
+    /** Whether the file is empty, or begins with an object or a list. A title such as {@code [draft]} is no list. */
+    boolean looksLikeJson() throws IOException {
+        return head().matches("(?s)|(\\{|\\[\\s*[{\\]]|\\[\\h*(\\R|$)).*");
+    }
+
+    /** Reads one object on each line, an array of objects, or indented objects that follow each other. */
+    void readJson(Reading reading) throws IOException {
+        boolean spansLines = head().matches("(?s)(\\[|\\{\\h*\\R).*");
+        AtomicLong line = new AtomicLong(1);
+        try (RowLimit text = new RowLimit(open(), rowCharsMax)) {
+            if (spansLines) {
+                json.parseEach(text, (plain, start) -> {
+                    line.set(start);
+                    reading.accept(start, checkedEntryOf(start, plain));
+                    text.startRow();
+                });
+            } else {
+                readLines(text, line, reading);
+            }
+        } catch (RowLimit.Exceeded e) {
+            throw tooLong(line.get(), spansLines ? "an entry from here on" : "the line");
         } catch (IllegalArgumentException e) {
-            throw wrong(number, e.getMessage() + "; each line must be one object, as {\"key\": ..., \"value\": ...}");
+            throw spansLines
+                    ? new Failure(Failure.USAGE, name + ": " + e.getMessage())
+                    : wrong(
+                            line.get(),
+                            e.getMessage() + "; each line must be one object, as {\"key\": ..., \"value\": ...}");
         }
-        // What scan --json prints can be read, too.
-        List<String> known = List.of(Columns.KEY, Columns.VALUE, Columns.TTL, "ttl_remaining", "version", "timestamp");
-        if (entry.fields().isEmpty() || !known.containsAll(entry.fields().keySet())) {
-            throw wrong(
-                    number,
-                    "it must be an object of key, value and perhaps ttl, and has "
-                            + entry.fields().keySet());
+    }
+
+    private void readLines(RowLimit text, AtomicLong number, Reading reading) throws IOException {
+        BufferedReader lines = new BufferedReader(text);
+        for (String line = lines.readLine(); line != null; line = lines.readLine()) {
+            // Files that were joined have a mark in their middle.
+            String bare = line.replaceFirst("^\uFEFF", "").strip();
+            if (!bare.isEmpty()) {
+                reading.accept(number.get(), checkedEntryOf(number.get(), json.parse(bare)));
+            }
+            number.incrementAndGet();
+            text.startRow();
         }
-        Tree ttl = entry.at(entry.at(Columns.TTL).isMissing() ? "ttl_remaining" : Columns.TTL);
+    }
+
+    private Map<String, @Nullable Object> checkedEntryOf(long line, @Nullable Object plain) {
+        Tree entry = new Tree(plain);
+        if (entry.fields().isEmpty()) {
+            throw wrong(line, "an entry must be an object of key, value and perhaps ttl");
+        }
+        for (String field : entry.fields().keySet()) {
+            if (JSON_FIELDS.contains(field)) {
+                continue;
+            }
+            if (!ignoresExtraColumns) {
+                throw wrong(
+                        line,
+                        "an entry must be an object of key, value and perhaps ttl, and this one has "
+                                + Output.quoted(field) + "; " + HOW_TO_IGNORE);
+            }
+            ignore(field);
+        }
+        return entryOf(entry);
+    }
+
+    /**
+     * Key, value and ttl of an entry of a file, or of one that a member has listed. A listed entry that never expires
+     * gets the ttl 0, since a write without a ttl would give it that of the map.
+     */
+    static Map<String, @Nullable Object> entryOf(Tree entry) {
+        Object ttl = entry.at(Columns.TTL).plain();
+        if (ttl == null && entry.fields().containsKey(TTL_REMAINING)) {
+            ttl = entry.at(TTL_REMAINING).isMissing()
+                    ? (Object) 0L
+                    : entry.at(TTL_REMAINING).plain();
+        }
         return Json.object(
                 Columns.KEY,
                 entry.at(Columns.KEY).plain(),
                 Columns.VALUE,
                 entry.at(Columns.VALUE).plain(),
                 Columns.TTL,
-                ttl.plain());
+                ttl);
     }
 
-    /** @param names null where a column has no name */
-    private record Header(long line, CSVFormat format, List<@Nullable String> names) {}
+    /**
+     * @param names null where a column has no name, or is ignored
+     * @param skipped the indexes of the columns that are ignored
+     */
+    private record Header(long line, CSVFormat format, List<@Nullable String> names, Set<Integer> skipped) {}
 
-    /** @param decimalMark 0 if the user has not said it */
-    void readCsv(Columns columns, char decimalMark, Reading reading) throws IOException {
-        try (BufferedReader text = open()) {
+    void readCsv(Columns columns, NumberCell.Mark named, Reading reading) throws IOException {
+        long line = 1;
+        try (RowLimit limit = new RowLimit(open(), rowCharsMax);
+                BufferedReader text = new BufferedReader(limit)) {
             Header header = readHeader(text, columns);
-            char mark = decimalMark == 0 && header.format.getDelimiterString().equals(",") ? '.' : decimalMark;
+            NumberCell.Mark mark =
+                    !named.isNamed() && header.format.getDelimiterString().equals(",")
+                            ? NumberCell.Mark.LIKELY_POINT
+                            : named;
             CSVParser rows = header.format.parse(text);
             Iterator<CSVRecord> records = rows.iterator();
-            long line = header.line + 1;
+            line = header.line + 1;
             while (hasNext(records, line)) {
                 List<@Nullable String> cells = Arrays.asList(records.next().values());
-                if (!isEmpty(cells)) {
+                if (!isEmpty(cells) || isBlankEntry(cells, header, columns)) {
                     Map<String, @Nullable Object> entry;
                     try {
                         entry = columns.entryOf(cellsByName(cells, header, columns), mark);
@@ -177,8 +283,18 @@ final class EntryFile {
                     reading.accept(line, entry);
                 }
                 line = header.line + rows.getCurrentLineNumber() + 1;
+                limit.startRow();
             }
+        } catch (RowLimit.Exceeded e) {
+            throw tooLong(line, "probably a quote is not closed: the row");
         }
+    }
+
+    private Failure tooLong(long line, String what) {
+        return wrong(
+                line,
+                what + " has over " + Output.count((double) rowCharsMax)
+                        + " characters; an entry that is really so large needs a larger -Xmx");
     }
 
     private boolean hasNext(Iterator<CSVRecord> records, long line) {
@@ -199,6 +315,24 @@ final class EntryFile {
                 .allMatch(cell -> cell == null || cell.replace('\u001a', ' ').isBlank());
     }
 
+    /**
+     * Whether a row of blanks is an entry whose key and value are blank texts. An empty row of a spreadsheet has
+     * nothing in the key's cell, or has quotes in every cell, also in those of numbers.
+     */
+    private static boolean isBlankEntry(List<@Nullable String> cells, Header header, Columns columns) {
+        for (int i = 0; i < header.names.size(); i++) {
+            String column = header.names.get(i);
+            String cell = i < cells.size() ? cells.get(i) : null;
+            boolean isText = column != null && columns.holdsText(column);
+            boolean fits =
+                    Columns.KEY.equals(column) ? isText && cell != null : isText ? i < cells.size() : cell == null;
+            if (!fits) {
+                return false;
+            }
+        }
+        return true;
+    }
+
     private static Map<String, @Nullable String> cellsByName(
             List<@Nullable String> cells, Header header, Columns columns) {
         Map<String, @Nullable String> named = new HashMap<>();
@@ -206,9 +340,9 @@ final class EntryFile {
         for (int i = 0; i < Math.max(cells.size(), header.names.size()); i++) {
             String column = i < header.names.size() ? header.names.get(i) : null;
             String cell = i < cells.size() ? cells.get(i) : null;
-            if (column == null && cell != null && !cell.isBlank()) {
-                throw new IllegalArgumentException(
-                        "cell " + (i + 1) + ", '" + cell + "', has no column; put a text with the separator in quotes");
+            if (column == null && cell != null && !cell.isBlank() && !header.skipped.contains(i)) {
+                throw new IllegalArgumentException("cell " + (i + 1) + ", " + Output.quoted(cell)
+                        + ", has no column; put a text with the separator in quotes");
             }
             if (column != null && i >= cells.size() && !column.equals(Columns.TTL)) {
                 throw new IllegalArgumentException("it ends before column '" + column + "'");
@@ -228,12 +362,10 @@ final class EntryFile {
         String line = text.readLine();
         for (long number = 1; line != null && number <= TITLE_LINES_MAX; number++, line = text.readLine()) {
             for (char separator : SEPARATORS) {
-                List<String> cells = Stream.of(line.split(Pattern.quote(String.valueOf(separator)), -1))
-                        .map(cell -> cell.replace("\"", ""))
-                        .toList();
+                List<String> cells = headerCells(line, separator);
                 if (cells.stream().filter(cell -> !cell.isBlank()).count() > 1
                         && cells.stream().anyMatch(cell -> Columns.KEY.equals(columns.named(cell)))) {
-                    // Who types "key, value" means no blank before each value.
+                    // In a file typed as "key, value", the blank before a cell is not part of it.
                     boolean isPadded = cells.stream().skip(1).allMatch(cell -> cell.startsWith(" "));
                     CSVFormat format = CSVFormat.RFC4180
                             .builder()
@@ -241,7 +373,7 @@ final class EntryFile {
                             .setQuoteMode(QuoteMode.ALL_NON_NULL)
                             .setIgnoreSurroundingSpaces(isPadded)
                             .get();
-                    return new Header(number, format, namesOf(cells, columns, number));
+                    return headerOf(number, format, cells, columns);
                 }
             }
         }
@@ -251,14 +383,38 @@ final class EntryFile {
                         + String.join(",", columns.names()));
     }
 
-    private List<@Nullable String> namesOf(List<String> cells, Columns columns, long line) {
+    /** Splits a line outside of its quotes, and drops the quotes. Any title passes, which a CSV parser would refuse. */
+    private static List<String> headerCells(String line, char separator) {
+        List<String> cells = new ArrayList<>();
+        boolean isQuoted = false;
+        int start = 0;
+        for (int i = 0; i <= line.length() && cells.size() < COLUMNS_MAX; i++) {
+            if (i == line.length() || (line.charAt(i) == separator && !isQuoted)) {
+                cells.add(line.substring(start, i).replace("\"", ""));
+                start = i + 1;
+            } else if (line.charAt(i) == '"') {
+                isQuoted = !isQuoted;
+            }
+        }
+        return cells;
+    }
+
+    private Header headerOf(long line, CSVFormat format, List<String> cells, Columns columns) {
         List<@Nullable String> names = new ArrayList<>();
+        Set<Integer> skipped = new LinkedHashSet<>();
         for (String cell : cells) {
             String column = columns.named(cell);
-            if (column == null ? !cell.isBlank() : names.contains(column)) {
+            // A cell behind the last name may be the rest of a text with a separator, so such a column is not skipped.
+            boolean isExtra = column == null
+                    && cells.subList(names.size(), cells.size()).stream().anyMatch(later -> !later.isBlank());
+            if (isExtra && ignoresExtraColumns) {
+                skipped.add(names.size());
+                ignore(cell.strip());
+            } else if (column == null ? !cell.isBlank() : names.contains(column)) {
                 throw wrong(
                         line,
-                        "the column '" + cell.strip() + "' is " + (column == null ? "not known" : "there twice")
+                        "the column " + Output.quoted(cell.strip()) + " is "
+                                + (column == null ? "not known (" + HOW_TO_IGNORE + ")" : "there twice")
                                 + "; the columns of this map are " + columns.names());
             }
             names.add(column);
@@ -271,7 +427,7 @@ final class EntryFile {
                     line,
                     "the header lacks " + missing + "; an entry is replaced as a whole, so add them, empty if need be");
         }
-        return names;
+        return new Header(line, format, names, skipped);
     }
 
     Failure wrong(long line, String reason) {

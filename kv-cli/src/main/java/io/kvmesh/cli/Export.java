@@ -10,6 +10,7 @@ import java.nio.file.StandardCopyOption;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.apache.commons.csv.CSVFormat;
 import org.apache.commons.csv.CSVPrinter;
 import org.apache.commons.csv.QuoteMode;
@@ -19,17 +20,20 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 /** Writes all entries of a map in the order of their keys. A file gets its name only when it is complete. */
-@Command(name = "export", description = "Writes all entries of a map as JSON Lines or CSV.")
+@Command(name = "export", description = "Writes all entries of a map as JSON Lines, a JSON array or CSV.")
 final class Export extends Entries.OfMap {
     enum Format {
         JSONL,
+        JSON,
         CSV
     }
 
     @Parameters(index = "1", arity = "0..1", paramLabel = "FILE", description = "Default: standard output.")
     Path file = Path.of("-");
 
-    @Option(names = "--format", description = "csv or jsonl. Default: csv if the file's name ends so, else jsonl.")
+    @Option(
+            names = "--format",
+            description = "csv, jsonl, or json for one array. Default: csv if the file's name ends so, else jsonl.")
     @Nullable
     Format format;
 
@@ -89,26 +93,24 @@ final class Export extends Entries.OfMap {
         if (csv != null) {
             text.write(String.join(",", columns.names()) + "\r\n");
         }
-        return walk(Long.MAX_VALUE, entry -> {
+        boolean isArray = format == Format.JSON;
+        AtomicBoolean isFirst = new AtomicBoolean(true);
+        text.write(isArray ? "[" : "");
+        long count = walk(Long.MAX_VALUE, listed -> {
+            Map<String, @Nullable Object> entry = EntryFile.entryOf(listed);
             try {
-                if (csv == null) {
-                    text.write(output.json.text(lineOf(entry)) + "\n");
+                if (csv != null) {
+                    csv.printRecord(columns.cellsOf(new Tree(entry)));
+                } else if (isArray) {
+                    text.write((isFirst.getAndSet(false) ? "\n" : ",\n") + output.json.text(entry));
                 } else {
-                    csv.printRecord(columns.cellsOf(entry));
+                    text.write(output.json.text(entry) + "\n");
                 }
             } catch (IOException e) {
                 throw new UncheckedIOException(e);
             }
         });
-    }
-
-    private static Object lineOf(Tree entry) {
-        Map<String, @Nullable Object> line = Json.object(
-                Columns.KEY,
-                entry.at("key").plain(),
-                Columns.VALUE,
-                entry.at("value").plain());
-        line.compute(Columns.TTL, (name, none) -> entry.at("ttl_remaining").plain());
-        return line;
+        text.write(isArray ? "\n]\n" : "");
+        return count;
     }
 }

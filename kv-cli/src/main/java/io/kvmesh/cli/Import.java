@@ -26,7 +26,7 @@ import picocli.CommandLine.Parameters;
  */
 @Command(
         name = "import",
-        description = "Writes the entries of a file of JSON Lines or CSV. A file with a mistake changes nothing.")
+        description = "Writes the entries of a file of JSON Lines, a JSON array or CSV. A mistake changes nothing.")
 final class Import extends Entries.OfMap {
     private static final int BATCH_ENTRIES = 1_000;
     private static final int BATCH_CHARS = 1 << 19;
@@ -35,7 +35,7 @@ final class Import extends Entries.OfMap {
     @Parameters(index = "1", paramLabel = "FILE", description = "- for standard input.")
     Path file = Path.of("");
 
-    @Option(names = "--format", description = "csv or jsonl. Default: by its name, or by what it begins with.")
+    @Option(names = "--format", description = "csv, jsonl or json. Default: by its name, or by what it begins with.")
     Export.@Nullable Format format;
 
     @Option(names = "--encoding", description = "Default: UTF-8 or UTF-16 if it is that, else windows-1252.")
@@ -44,6 +44,11 @@ final class Import extends Entries.OfMap {
 
     @Option(names = "--decimal", paramLabel = "MARK", description = "The decimal mark of numbers in CSV: . or ,")
     char decimalMark;
+
+    @Option(
+            names = "--ignore-extra-columns",
+            description = "Skip columns that the map does not have, and in JSON the fields beside key, value and ttl.")
+    boolean ignoreExtraColumns;
 
     @Option(names = "--dry-run", description = "Only check the file.")
     boolean dryRun;
@@ -80,15 +85,18 @@ final class Import extends Entries.OfMap {
 
     private int importFrom(Path readable, String name, Columns columns) {
         try {
-            EntryFile source = new EntryFile(readable, name, encoding);
+            EntryFile source = new EntryFile(readable, name, encoding, ignoreExtraColumns);
             if (encoding == null && !source.charset().name().startsWith("UTF")) {
                 output.note(
                         name + " is not UTF-8, and is read as " + source.charset() + "; --encoding names another one");
             }
             boolean isJson = format == null
                     ? name.matches("(?is).*\\.(jsonl?|ndjson)") || source.looksLikeJson()
-                    : format == Export.Format.JSONL;
+                    : format != Export.Format.CSV;
             long total = pass(source, isJson ? null : columns, -1);
+            if (!source.ignoredColumns().isEmpty()) {
+                output.note("ignored columns: " + String.join(", ", source.ignoredColumns()));
+            }
             if (!dryRun) {
                 write(source, isJson ? null : columns, total);
             }
@@ -123,24 +131,30 @@ final class Import extends Entries.OfMap {
     /**
      * Goes through the file, and returns how many entries it has.
      *
-     * @param columns null for JSON Lines
+     * @param columns null for JSON
      * @param total negative while the entries are only checked
      */
     private long pass(EntryFile source, @Nullable Columns columns, long total) throws IOException {
         count = 0;
         EntryFile.Reading reading = (line, entry) -> {
             entry.put("type", "put");
+            int chars = output.json.text(entry).length();
+            // A large entry goes alone, so that the entries before it do not push the request over the member's limit.
+            if (chars >= BATCH_CHARS && !batch.isEmpty()) {
+                flush(source, total);
+            }
             batch.add(entry);
             lines.add(line);
-            batchChars += output.json.text(entry).length();
+            batchChars += chars;
             if (batch.size() == BATCH_ENTRIES || batchChars >= BATCH_CHARS) {
                 flush(source, total);
             }
         };
         if (columns == null) {
-            source.readJsonLines(reading);
+            source.readJson(reading);
         } else {
-            source.readCsv(columns, decimalMark, reading);
+            NumberCell.Mark named = decimalMark == ',' ? NumberCell.Mark.COMMA : NumberCell.Mark.POINT;
+            source.readCsv(columns, decimalMark == 0 ? NumberCell.Mark.UNKNOWN : named, reading);
         }
         flush(source, total);
         return count;

@@ -25,7 +25,7 @@ final class Member {
     private static final Duration ANSWER_TIMEOUT = Duration.ofMinutes(2);
     private static final long LOOK_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
 
-    private final Json json = new Json();
+    private final Json json = Json.verbatim();
 
     @Option(
             names = {"-u", "--url"},

@@ -19,9 +19,10 @@ import picocli.CommandLine.Spec;
  */
 final class Output {
     private static final long PROGRESS_NANOS = TimeUnit.SECONDS.toNanos(1);
+    private static final int QUOTED_CHARS_MAX = 60;
     private static final Pattern CONTROL = Pattern.compile("[\\p{Cc}\\u2028\\u2029\\u202a-\\u202e\\u2066-\\u2069]");
 
-    final Json json = new Json();
+    final Json json = Json.verbatim();
 
     @Option(names = "--json", description = "Print the result, or the error, as one line of JSON.")
     boolean asJson;
@@ -94,6 +95,11 @@ final class Output {
         return CONTROL.matcher(text)
                 .replaceAll(found -> String.format(
                         Locale.ROOT, "\\\\u%04x", (int) found.group().charAt(0)));
+    }
+
+    /** A part of the input for a message, in quotes and cut short. */
+    static String quoted(String text) {
+        return "'" + (text.length() > QUOTED_CHARS_MAX ? text.substring(0, QUOTED_CHARS_MAX) + "..." : text) + "'";
     }
 
     static String count(double value) {

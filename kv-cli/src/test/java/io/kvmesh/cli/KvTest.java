@@ -5,18 +5,23 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.kvmesh.KvStore;
 import io.kvmesh.api.AlertLimits;
 import io.kvmesh.api.KvMap;
+import io.kvmesh.api.MapSpec;
+import io.kvmesh.api.TypeRef;
 import io.kvmesh.http.Json;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.io.StringWriter;
+import java.math.BigInteger;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
@@ -24,6 +29,7 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.io.TempDir;
@@ -291,6 +297,168 @@ class KvTest {
                 .isTrue();
     }
 
+    /** Exports a map, clears it, and imports the file. */
+    private void exportAndImport(KvMap<?, ?> map, String format) {
+        Path file = directory.resolve("file-" + numbers.incrementAndGet());
+        done("export", map.name(), file, "--format", format);
+        map.clear();
+        done("import", map.name(), file);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"csv", "jsonl", "json"})
+    void blankEntriesAndEntriesWithoutExpiryComeBack(String format) {
+        KvMap<String, String> map = store.map(
+                MapSpec.of("blank-" + format, String.class, String.class).withTimeToLive(Duration.ofHours(1)));
+        Map<String, String> lasting = Map.of("", "", " ", " ", "key", "value");
+        map.withTimeToLive(Duration.ZERO).putAll(lasting);
+        map.withTimeToLive(Duration.ofDays(1)).set("day", "");
+
+        exportAndImport(map, format);
+
+        assertThat(new HashMap<>(map)).hasSize(4).containsAllEntriesOf(lasting).containsEntry("day", "");
+        lasting.keySet().forEach(key -> assertThat(map.timeLeft(key)).isNull());
+        assertThat(map.timeLeft("day")).isBetween(Duration.ofHours(23), Duration.ofDays(1));
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"csv", "jsonl", "json"})
+    void valuesInObjectFieldsComeBackWithTheirClasses(String format) {
+        KvMap<String, Map<String, Object>> map =
+                store.map("open-" + format, String.class, new TypeRef<Map<String, Object>>() {});
+        Map<String, Object> value = Map.of(
+                "double", 12_345_678.0,
+                "long", 12_345_678L,
+                "huge", BigInteger.ONE.shiftLeft(4_095),
+                "chars", "😀".toCharArray(),
+                "optional", Optional.of(1));
+        map.set("k", value);
+
+        exportAndImport(map, format);
+
+        assertThat(map.get("k"))
+                .hasSameSizeAs(value)
+                .allSatisfy((name, back) -> assertThat(back).isEqualTo(value.get(name)));
+    }
+
+    @Test
+    void anEntryWithoutTtlInTheFileGetsThatOfTheMapUnlessAScanListedIt() throws IOException {
+        KvMap<String, String> map =
+                store.map(MapSpec.of("typed", String.class, String.class).withTimeToLive(Duration.ofHours(1)));
+        map.withTimeToLive(Duration.ZERO).set("listed", "v");
+        String lines = done("scan", "typed", "--json") + "{\"key\":\"typed\",\"value\":\"v\"}\n";
+
+        done("import", "typed", fileOf(lines.getBytes(StandardCharsets.UTF_8)));
+
+        assertThat(map.timeLeft("listed")).isNull();
+        assertThat(map.timeLeft("typed")).isPositive();
+    }
+
+    @Test
+    void blankTextsAreAnEntryAndAnEmptyRowIsNone() throws IOException {
+        KvMap<String, String> map = store.map("rows", String.class, String.class);
+        String emptyRows = "key,value,ttl\n,,\n\"\",\"\",\"\"\n   \n";
+
+        done("import", "rows", fileOf(emptyRows.getBytes(StandardCharsets.UTF_8)));
+        assertThat(map).isEmpty();
+
+        done("import", "rows", fileOf((emptyRows + "\"\",\"\",\n\" \",\" \",\n").getBytes(StandardCharsets.UTF_8)));
+        assertThat(new HashMap<>(map)).isEqualTo(Map.of("", "", " ", " "));
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "[{'key':'a','value':1},{'key':'b','value':2}]",
+                "\uFEFF [\r\n {\r\n 'key': 'a',\r\n 'value': 1\r\n },\r\n {'key': 'b', 'value': 2}\r\n]\r\n",
+                "{\n 'key': 'a',\n 'value': 1\n}\n{\n 'key': 'b',\n 'value': 2\n}\n"
+            })
+    void jsonMayBeAnArrayOrIndented(String text) throws IOException {
+        KvMap<String, Long> map = store.map("array-" + numbers.incrementAndGet(), String.class, Long.class);
+        done("import", map.name(), fileOf(text.replace('\'', '"').getBytes(StandardCharsets.UTF_8)));
+        assertThat(new HashMap<>(map)).isEqualTo(Map.of("a", 1L, "b", 2L));
+    }
+
+    @ParameterizedTest
+    @CsvSource(delimiter = '|', quoteCharacter = '`', textBlock = """
+            {'key':'b','value':'x'}] | line 2: value: must be a whole number
+            {'key':'b','value':2} | the JSON ends before it is complete
+            ] | malformed JSON at line 2
+            [1]] | line 2: an entry must be an object
+            """)
+    void anArrayWithAMistakeChangesNothing(String rest, String reason) throws IOException {
+        KvMap<String, Long> map = store.map("array-" + numbers.incrementAndGet(), String.class, Long.class);
+        String text = ("[{'key':'a','value':1},\n" + rest).replace('\'', '"');
+        Run run = kv("import", map.name(), fileOf(text.getBytes(StandardCharsets.UTF_8)));
+        assertThat(run.err).contains(reason);
+        assertThat(run.exitCode).isEqualTo(Failure.USAGE);
+        assertThat(map).isEmpty();
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {",key,\"note, long\",value\n0,a,x,1\n", "{\"key\":\"a\",\"note, long\":0,\"value\":1}"})
+    void extraColumnsAreRefusedWithTheOptionThatIgnoresThem(String text) throws IOException {
+        KvMap<String, Long> map = store.map("extra-" + numbers.incrementAndGet(), String.class, Long.class);
+        Path file = fileOf(text.getBytes(StandardCharsets.UTF_8));
+
+        assertThat(kv("import", map.name(), file).err).contains("--ignore-extra-columns");
+        assertThat(map).isEmpty();
+
+        assertThat(kv("import", map.name(), file, "--ignore-extra-columns").err)
+                .contains("ignored columns: ", "'note, long'");
+        assertThat(new HashMap<>(map)).isEqualTo(Map.of("a", 1L));
+    }
+
+    @Test
+    void aCellBehindTheHeaderIsNoExtraColumn() throws IOException {
+        store.map("spilled", String.class, String.class);
+        Path file = fileOf("key,value,\na,Smith, John\n".getBytes(StandardCharsets.UTF_8));
+        assertThat(kv("import", "spilled", file, "--ignore-extra-columns").err).contains("' John', has no column");
+    }
+
+    @Test
+    void aLongLineIsJudgedAsUtf8InPieces() throws IOException {
+        KvMap<String, String> map = store.map("pieces", String.class, String.class);
+        String value = "東😀é".repeat(5_000);
+        done("import", "pieces", fileOf(("key,value\r\nk," + value).getBytes(StandardCharsets.UTF_8)));
+        assertThat(map.get("k")).isEqualTo(value);
+
+        Path mixed = fileOf(("key,value\r\nk," + value + "\r\n").getBytes(StandardCharsets.UTF_8));
+        Files.writeString(mixed, "z,é", StandardCharsets.ISO_8859_1, StandardOpenOption.APPEND);
+        assertThat(kv("import", "pieces", mixed).err).contains("line 3: it is not UTF-8, and other lines are");
+    }
+
+    @ParameterizedTest
+    @Tag("slow")
+    @CsvSource(delimiter = '|', quoteCharacter = '`', textBlock = """
+            key,value~a,1~b,"open~ | 東京,2~ | line 3: probably a quote is not closed
+            {"key":"a","value":"open | 東京,2 | line 1: the line has over
+            [{"key":"a","value":"open | 東京,2 | line 1: an entry from here on has over
+            """)
+    void anOpenQuoteInAFileLargerThanTheHeapIsAClearError(String start, String row, String reason) throws Exception {
+        KvMap<String, String> map = store.map("quotes", String.class, String.class);
+        Path file = fileOf((start + row.repeat(5_000_000)).replace('~', '\n').getBytes(StandardCharsets.UTF_8));
+        Process process = new ProcessBuilder(
+                        Path.of(System.getProperty("java.home"), "bin", "java").toString(),
+                        "-Xmx32m",
+                        "-cp",
+                        System.getProperty("java.class.path"),
+                        Kv.class.getName(),
+                        "import",
+                        map.name(),
+                        file.toString(),
+                        "--url",
+                        store.httpAddress().orElseThrow().toString())
+                .redirectErrorStream(true)
+                .start();
+
+        assertThat(new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8))
+                .contains(reason);
+        assertThat(process.waitFor()).isEqualTo(Failure.USAGE);
+        assertThat(map).isEmpty();
+        Files.delete(file);
+    }
+
     static Stream<Arguments> savedFiles() {
         String german = "key;name;people;area;coastal;twins\n1;Zürich;421878;87,88;FALSE;\"[\"\"Kunming\"\"]\"\n2;São"
                 + " Paulo, SP;11451999;1521,11;FALSE;\n";
@@ -304,6 +472,8 @@ class KvTest {
                 Arguments.of(
                         "Cities by key, 2026,,,,\n,,,,,\n" + CLEAN.replace("\n2", "\n\n,,,,,\n2") + ",,,,,\n", "UTF-8"),
                 Arguments.of(CLEAN.replace("key,name", " Key ,NAME").replace("\n", ",,\n"), "UTF-8"),
+                Arguments.of(CLEAN.replace("1521.11", "\"1,521.11\"").replace("11451999", "\"11,451,999\""), "UTF-8"),
+                Arguments.of(german.replace("1521,11", "1.521,11").replace("11451999", "11.451.999"), "UTF-8"),
                 Arguments.of("sep=;\n" + german, "windows-1252"),
                 Arguments.of("\uFEFF" + german.replace(';', '\t'), "UTF-16LE"));
     }
