@@ -64,7 +64,9 @@ final class Views {
         Tree health = status.at("health");
         String cluster = status.text("cluster");
         output.line((cluster.isEmpty() ? "A store that is alone" : "Cluster " + cluster) + ": "
-                + health.text("status").toUpperCase(Locale.ROOT)
+                + (Boolean.FALSE.equals(health.at("available").plain())
+                        ? "UNAVAILABLE"
+                        : health.text("status").toUpperCase(Locale.ROOT))
                 + (cluster.isEmpty()
                         ? ""
                         : health.flag("safe")
