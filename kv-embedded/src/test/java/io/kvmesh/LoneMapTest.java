@@ -419,8 +419,6 @@ class LoneMapTest {
                 .hasMessageContaining("PT0.000000005S")
                 .hasMessageContaining("1 ms");
         assertThatThrownBy(() -> spec.withIdleTime(Duration.ofMinutes(-1))).hasMessageContaining("PT-1M");
-        assertThatThrownBy(() -> spec.withIdleTime(Duration.ofMinutes(1)).withTimeToLive(Duration.ofMinutes(2)))
-                .hasMessageContaining("has one of them");
         assertThat(spec.withIdleTime(Duration.ZERO)
                         .withTimeToLive(Duration.ofMinutes(2))
                         .timeToLive())

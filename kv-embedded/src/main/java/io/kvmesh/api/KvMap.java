@@ -76,7 +76,9 @@ public interface KvMap<K, V> extends ConcurrentMap<K, V> {
      * deleted, and its space comes back when tables are merged. The time is over for all members as soon as one of them
      * finds it over at a quorum. Where clocks differ that may be earlier by as much. Zero stands for no end. A write
      * without such a view has the map's own time, {@link MapSpec#withTimeToLive}, and not the rest of that of the value
-     * which it replaces.
+     * which it replaces. Only {@code replaceAll} and {@code Entry.setValue} keep the TTL of the value, if neither the
+     * view nor the map has one. The {@linkplain MapSpec#withIdleTime idle time} of the map applies as well, except with
+     * a TTL of zero.
      */
     default KvMap<K, V> withTimeToLive(Duration timeToLive) {
         throw new UnsupportedOperationException("this map knows no time to live");
@@ -88,7 +90,9 @@ public interface KvMap<K, V> extends ConcurrentMap<K, V> {
     }
 
     /**
-     * Begins the time of a value anew, with that of this view ({@link #withTimeToLive}), as for a session that is used.
+     * Resets the TTL of a value to that of this view ({@link #withTimeToLive}), or else to that of the map. If neither
+     * has one, the value keeps its expiry. In a map with an idle time, a view without a TTL only restarts the idle
+     * time, as a read does.
      *
      * @return whether there was a value
      */

@@ -89,12 +89,6 @@ public record MapSpec<K, V>(
         if (Objects.requireNonNull(staleness, "staleness").isNegative() || staleness.compareTo(TIME_MAX) > 0) {
             throw new IllegalArgumentException("a staleness of " + staleness + " must be between zero and 36500 days");
         }
-        Duration living = timeToLive.orElse(Duration.ZERO);
-        Duration idle = idleTime.orElse(Duration.ZERO);
-        if (!living.isZero() && !idle.isZero()) {
-            throw new IllegalArgumentException("map '" + name + "' has a time to live of " + living
-                    + " and an idle time of " + idle + "; a map has one of them");
-        }
         if (!Objects.requireNonNull(conditionalConsistency, "conditionalConsistency")
                 .isMajority()) {
             throw new IllegalArgumentException("conditional methods of map '" + name + "' cannot work at "
@@ -290,12 +284,16 @@ public record MapSpec<K, V>(
     }
 
     /**
-     * The same map, whose values are there for so long after they were last read or written, as sessions are: 1 ms to
-     * 100 years, or zero for no end. A map has either this or {@link #withTimeToLive}.
+     * The same map, whose values expire when they have not been used for this time, as sessions do: 1 ms to 100 years,
+     * or zero for no end. If a value also has a TTL, from {@link #withTimeToLive} or {@link KvMap#withTimeToLive}, it
+     * expires at whichever comes first. Name both times in one specification: on a map that has only one of them, a
+     * specification that names only the other replaces it.
      *
-     * <p>A value begins its time anew when one of the methods that take keys reads it after an eighth of that. So it
-     * may go by an eighth too early, counted from the last read. Views and scans read without that. If the write that
-     * this takes fails, the next read tries it again.
+     * <p>Every call that takes a key and finds its value is a use, except {@link KvMap#timeLeft}. Scans and iterators
+     * are no use. A use changes neither the value nor its version, and never undoes a write or a delete.
+     *
+     * <p>A use is stored once a 64th of the idle time has passed, so a value may expire that much too early. The call
+     * waits for that write. If the write fails, the call still returns its result, and the next use tries again.
      */
     public MapSpec<K, V> withIdleTime(Duration chosen) {
         Draft<K, V> draft = new Draft<>(this);

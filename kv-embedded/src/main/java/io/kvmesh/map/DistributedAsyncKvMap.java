@@ -140,7 +140,7 @@ final class DistributedAsyncKvMap<K, V> implements AsyncKvMap<K, V> {
     @Override
     public CompletableFuture<@Nullable Duration> timeLeft(K key) {
         Key storageKey = state.key(key);
-        return state.future(() -> state.readAsync(storageKey, levels.read(), state.deadlineFromNow()), state::timeLeft);
+        return state.future(() -> state.peekAsync(storageKey, levels.read(), state.deadlineFromNow()), state::timeLeft);
     }
 
     @Override
@@ -179,7 +179,7 @@ final class DistributedAsyncKvMap<K, V> implements AsyncKvMap<K, V> {
     }
 
     private <T extends @Nullable Object> CompletableFuture<T> read(Key key, Function<@Nullable Cell, T> decoder) {
-        return state.future(() -> state.getAsync(key, levels), cell -> decoder.apply(state.used(key, cell)));
+        return state.future(() -> state.getAsync(key, levels), decoder);
     }
 
     private CompletableFuture<Void> write(Key key, byte @Nullable [] encoded) {
@@ -208,7 +208,7 @@ final class DistributedAsyncKvMap<K, V> implements AsyncKvMap<K, V> {
             return CompletableFuture.failedFuture(e);
         }
         CompletableFuture<Operation<Void>> read =
-                state.future(() -> state.readAsync(key, levels.read(), deadlineNanos), cell -> {
+                state.future(() -> state.peekAsync(key, levels.read(), deadlineNanos), cell -> {
                     V old = state.decodeIfPossible(cell);
                     Operation<Void> write = state.write(key, encoded, levels, deadlineNanos);
                     write.whenDone(replaced, () -> {

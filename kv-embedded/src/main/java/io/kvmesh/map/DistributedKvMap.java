@@ -11,6 +11,7 @@ import io.kvmesh.codec.PlainValues;
 import io.kvmesh.coordinator.BulkCalls;
 import io.kvmesh.coordinator.Coordinator;
 import io.kvmesh.coordinator.MapScan;
+import io.kvmesh.coordinator.ReadOperation;
 import io.kvmesh.coordinator.Step;
 import io.kvmesh.coordinator.Update;
 import io.kvmesh.model.Cell;
@@ -121,7 +122,7 @@ public final class DistributedKvMap<K, V> extends AbstractMap<K, V> implements K
     public @Nullable Duration timeLeft(K key) {
         Key storageKey = state.key(key);
         return state.timeLeft(
-                state.read(storageKey, levels.read(), state.deadlineFromNow()).await());
+                state.peek(storageKey, levels.read(), state.deadlineFromNow()).await());
     }
 
     @Override
@@ -149,10 +150,9 @@ public final class DistributedKvMap<K, V> extends AbstractMap<K, V> implements K
 
     /** At levels that ask less than a majority the value before may be an older one. */
     private @Nullable V replaceLoosely(Key key, byte @Nullable [] encoded) {
-        long deadlineNanos = state.deadlineFromNow();
-        V old = state.decodeIfPossible(
-                state.read(key, levels.read(), deadlineNanos).await());
-        state.writeNow(key, encoded, levels, deadlineNanos);
+        ReadOperation read = state.peek(key, levels.read(), state.deadlineFromNow());
+        V old = state.decodeIfPossible(read.await());
+        state.writeNow(key, encoded, levels, read.deadlineNanos());
         return old;
     }
 
@@ -247,7 +247,7 @@ public final class DistributedKvMap<K, V> extends AbstractMap<K, V> implements K
     }
 
     <R> Step<R> write(V value, R result) {
-        return Step.write(state.encodeValue(value), result, state.timeToLiveMicros(levels));
+        return state.writing(state.encodeValue(value), result, levels);
     }
 
     /** What this member itself stores of a key, whatever others have. */
@@ -260,7 +260,16 @@ public final class DistributedKvMap<K, V> extends AbstractMap<K, V> implements K
     public void replaceAll(BiFunction<? super K, ? super V, ? extends V> function) {
         Objects.requireNonNull(function, "function");
         for (K key : keySet()) {
-            computeIfPresent(key, (same, old) -> Objects.requireNonNull(function.apply(same, old), "new value"));
+            change(state.key(key), steps.rewrite(key, function));
+        }
+    }
+
+    /** Sets the value of an entry of a view, and keeps its TTL as {@link #replaceAll} does. */
+    void setValue(K key, V value, long expiryMicros) {
+        if (expiryMicros == Cell.NEVER || state.givesTimeToLive(levels)) {
+            set(key, value);
+        } else {
+            changeTo(key, value, encoded -> steps.rewrite(encoded));
         }
     }
 
@@ -290,8 +299,9 @@ public final class DistributedKvMap<K, V> extends AbstractMap<K, V> implements K
         List<Key> keys = window.stream().map(state::key).toList();
         @Nullable Cell[] cells = state.readAll(keys, levels.read());
         for (int i = 0; i < window.size(); i++) {
-            putIfThere(found, window.get(i), state.used(keys.get(i), cells[i]));
+            putIfThere(found, window.get(i), cells[i]);
         }
+        state.renewAll(keys, cells, levels.read());
         window.clear();
     }
 

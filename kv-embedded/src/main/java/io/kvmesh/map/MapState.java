@@ -17,6 +17,7 @@ import io.kvmesh.coordinator.MapScan;
 import io.kvmesh.coordinator.Operation;
 import io.kvmesh.coordinator.RangeScan;
 import io.kvmesh.coordinator.ReadOperation;
+import io.kvmesh.coordinator.Renewals;
 import io.kvmesh.coordinator.Step;
 import io.kvmesh.coordinator.Update;
 import io.kvmesh.map.MapAgreements.Agreement;
@@ -26,8 +27,10 @@ import io.kvmesh.model.HybridClock;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.KeyOrder;
 import io.kvmesh.model.KeySpan;
+import io.kvmesh.model.Lifetime;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.MapId;
+import io.kvmesh.model.Version;
 import io.kvmesh.ring.Partitioner;
 import io.kvmesh.runtime.StackRoom;
 import java.time.Duration;
@@ -45,9 +48,6 @@ import org.slf4j.LoggerFactory;
 /** What all views of one map share: codecs, limits and the way to the coordinator. Immutable, safe for any thread. */
 public final class MapState<K, V> {
     private static final Logger LOG = LoggerFactory.getLogger(MapState.class);
-
-    /** After one of so many parts of the idle time a read begins it anew. Each such read costs a write. */
-    private static final int IDLE_PARTS = 8;
 
     private final MapSpec<K, V> spec;
     private final MapDescriptor descriptor;
@@ -67,6 +67,8 @@ public final class MapState<K, V> {
     private final ThreadLocal<@Nullable Changing> changing;
     /** How long values are there: what all members go by. */
     private volatile Agreement agreement;
+    /** Null unless the map has an idle time. */
+    private volatile @Nullable Renewals renewals;
     /** Why this map is not what was opened any more; null while it is. */
     private volatile @Nullable String ended;
 
@@ -103,6 +105,7 @@ public final class MapState<K, V> {
         this.closed = closed;
         this.sharesValues = Codecs.isImmutable(spec.valueType());
         this.changing = new ThreadLocal<>();
+        this.renewals = renewalsFor(agreement);
         StackRoom.requireFirst();
     }
 
@@ -125,6 +128,9 @@ public final class MapState<K, V> {
     /** All members go by this from now on. If it is about another map of the same name, this one is over. */
     public void adopt(Agreement agreed) {
         if (agreed.isSameMap(agreement)) {
+            if (!agreed.equals(agreement)) {
+                renewals = renewalsFor(agreed);
+            }
             agreement = agreed;
             if (valueCodec.conflictsWith(agreed.valueType())) {
                 end("has values of " + agreed.valueType() + " on the other members, not of "
@@ -163,39 +169,66 @@ public final class MapState<K, V> {
         return ended != null;
     }
 
-    /** How long what is written at these levels is there; {@link Cell#NEVER} for no end. */
+    /** The TTL of what is written at these levels; {@link Cell#NEVER} for none. */
     long timeToLiveMicros(Levels levels) {
-        if (levels.timeToLiveMicros() != Levels.AS_THE_MAP_SAYS) {
-            return levels.timeToLiveMicros();
-        }
-        Agreement present = agreement;
-        return present.idleMicros() == Cell.NEVER ? present.timeToLiveMicros() : present.idleMicros();
+        return levels.timeToLiveMicros() == Levels.AS_THE_MAP_SAYS
+                ? agreement.timeToLiveMicros()
+                : levels.timeToLiveMicros();
     }
 
-    /** A cell was read by somebody who uses it: its time begins anew, if the map says so. Returns the cell. */
-    @Nullable
-    Cell used(Key key, @Nullable Cell cell) {
+    /** Whether the view or the map says when writes at these levels end, be it never. */
+    boolean givesTimeToLive(Levels levels) {
+        return levels.timeToLiveMicros() != Levels.AS_THE_MAP_SAYS || agreement.timeToLiveMicros() != Cell.NEVER;
+    }
+
+    boolean hasIdleTime() {
+        return renewals != null;
+    }
+
+    /** Writes a value with the TTL of these levels and the idle time of the map. A view with a TTL of zero has neither. */
+    <R> Step<R> writing(byte[] value, @Nullable R result, Levels levels) {
         long idleMicros = agreement.idleMicros();
-        if (cell != null && isToBeRenewed(cell, idleMicros)) {
-            // Nobody waits for it. If it fails, the next read tries it again.
-            coordinator()
-                    .changeAsync(
-                            descriptor,
-                            key,
-                            ConsistencyLevel.EACH_QUORUM,
-                            present -> present != null && present.version().equals(cell.version())
-                                    ? Step.write(present.value(), null, idleMicros)
-                                    : Step.keep(null),
-                            coordinator.deadlineFromNow());
+        return idleMicros == Cell.NEVER || levels.timeToLiveMicros() == Cell.NEVER
+                ? Step.write(value, result, timeToLiveMicros(levels))
+                : Step.write(value, result, new Lifetime(timeToLiveMicros(levels), idleMicros));
+    }
+
+    /** As {@link #writing}, but the value inherits the TTL of the one before unless the view or the map gives one. */
+    <R> Step<R> rewriting(byte[] value, @Nullable R result, Levels levels) {
+        return givesTimeToLive(levels)
+                ? writing(value, result, levels)
+                : Step.write(value, result, new Lifetime(Lifetime.INHERITED, agreement.idleMicros()));
+    }
+
+    private @Nullable Renewals renewalsFor(Agreement agreed) {
+        return agreed.idleMicros() == Cell.NEVER
+                ? null
+                : new Renewals(
+                        agreed.atomic() ? certain : coordinator,
+                        descriptor,
+                        new Lifetime(agreed.timeToLiveMicros(), agreed.idleMicros()));
+    }
+
+    /** Restarts the idle time of a cell that a blocking read has found. Returns the cell. */
+    private @Nullable Cell renewed(Key key, @Nullable Cell cell, Levels levels) {
+        Renewals present = renewals;
+        if (present != null) {
+            present.renew(key, cell, levels.read());
         }
         return cell;
     }
 
-    private boolean isToBeRenewed(Cell cell, long idleMicros) {
-        return idleMicros != Cell.NEVER
-                && cell.expiryMicros() != Cell.NEVER
-                && isLive(cell)
-                && cell.expiryMicros() - clock.nowMicros() < idleMicros - idleMicros / IDLE_PARTS;
+    /** The same for the cells that {@link #readAll} has returned. */
+    void renewAll(List<Key> keys, @Nullable Cell[] cells, ConsistencyLevel level) {
+        Renewals present = renewals;
+        if (present != null) {
+            present.renewAll(keys, cells, level);
+        }
+    }
+
+    private Operation<Cell> renewing(Operation<Cell> read, Key key, ConsistencyLevel level) {
+        Renewals present = renewals;
+        return present == null ? read : present.afterRead(read, key, level);
     }
 
     /** See {@link Coordinator#stored}. */
@@ -287,10 +320,11 @@ public final class MapState<K, V> {
     @Nullable
     Versioned<V> foundVersioned(@Nullable Cell cell) {
         V value = found(cell);
-        return value == null || cell == null
-                ? null
-                : new Versioned<>(
-                        value, cell.version().timestampMicros(), cell.version().toString());
+        if (value == null || cell == null) {
+            return null;
+        }
+        Version version = cell.writtenVersion();
+        return new Versioned<>(value, version.timestampMicros(), version.toString());
     }
 
     public K decodeKey(Key key) {
@@ -360,7 +394,7 @@ public final class MapState<K, V> {
         if (entry != null) {
             coordinator.endCall();
             meters.reads().endCached(began);
-            return used(key, entry.cell);
+            return renewed(key, entry.cell, levels);
         }
         Cell cell;
         try {
@@ -370,11 +404,15 @@ public final class MapState<K, V> {
             throw e;
         }
         meters.reads().end(began, null);
-        return used(key, cell);
+        return renewed(key, cell, levels);
     }
 
-    /** Starts a read that the cache may answer. */
-    ReadOperation getAsync(Key key, Levels levels) {
+    /** Starts a read that the cache may answer, and that counts as a use. */
+    Operation<Cell> getAsync(Key key, Levels levels) {
+        return renewing(startGet(key, levels), key, levels.read());
+    }
+
+    private ReadOperation startGet(Key key, Levels levels) {
         long began = meters.reads().begin();
         HotKeyCache.Entry entry = cached(key, levels);
         if (entry == null) {
@@ -403,12 +441,11 @@ public final class MapState<K, V> {
     private HotKeyCache.@Nullable Entry cached(Key key, Levels levels) {
         requireOpen();
         requireForReads(levels.read());
-        HotKeyCache.Entry entry = coordinator.cached(id(), key, levels.read(), levels.stalenessNanos());
-        // Each hit would begin a write, far faster than the first one ends.
-        return entry != null && entry.cell != null && isToBeRenewed(entry.cell, agreement.idleMicros()) ? null : entry;
+        return coordinator.cached(id(), key, levels.read(), levels.stalenessNanos());
     }
 
-    ReadOperation read(Key key, ConsistencyLevel level, long deadlineNanos) {
+    /** Starts a read that is no use of the value, in a thread that may read the disk. */
+    ReadOperation peek(Key key, ConsistencyLevel level, long deadlineNanos) {
         requireOpen();
         requireForReads(level);
         return measured(
@@ -417,7 +454,13 @@ public final class MapState<K, V> {
                 () -> coordinator().readBlocking(descriptor, key, level, deadlineNanos));
     }
 
-    ReadOperation readAsync(Key key, ConsistencyLevel level, long deadlineNanos) {
+    /** Starts a read that counts as a use. */
+    Operation<Cell> readAsync(Key key, ConsistencyLevel level, long deadlineNanos) {
+        return renewing(peekAsync(key, level, deadlineNanos), key, level);
+    }
+
+    /** Starts a read that is no use of the value. */
+    ReadOperation peekAsync(Key key, ConsistencyLevel level, long deadlineNanos) {
         requireOpen();
         requireForReads(level);
         return measured(
@@ -446,15 +489,23 @@ public final class MapState<K, V> {
         Changing outer = changing.get();
         changing.set(new Changing(key, outer));
         try {
-            Operation<R> operation = measured(
-                    meters.changes(),
-                    meters.changes().begin(),
-                    () -> coordinator().change(descriptor, key, changes, function, deadlineNanos));
+            Renewals present = renewals;
+            if (present != null) {
+                return present.update(function, noting -> startChange(key, changes, noting, deadlineNanos), key, level);
+            }
+            Operation<R> operation = startChange(key, changes, function, deadlineNanos);
             operation.await();
             return operation;
         } finally {
             changing.set(outer);
         }
+    }
+
+    private <R> Operation<R> startChange(Key key, ConsistencyLevel changes, Update<R> function, long deadlineNanos) {
+        return measured(
+                meters.changes(),
+                meters.changes().begin(),
+                () -> coordinator().change(descriptor, key, changes, function, deadlineNanos));
     }
 
     /** See {@link Coordinator#readBeforeChange}. It counts as the update if it ends the call. */
@@ -470,7 +521,7 @@ public final class MapState<K, V> {
                 coordinator.hotKeys().count(id(), key, 1);
                 meters.changes().end(began, null);
             }
-            return cell;
+            return renewed(key, cell, levels);
         } catch (KvException e) {
             meters.changes().end(began, e);
             throw e;
@@ -484,6 +535,15 @@ public final class MapState<K, V> {
         requireForReads(level);
         requireNotChanging(key);
         coordinator.hotKeys().count(id(), key, 1);
+        Renewals present = renewals;
+        return present == null
+                ? startChangeAsync(key, changes, function, deadlineNanos)
+                : present.updateAsync(
+                        function, noting -> startChangeAsync(key, changes, noting, deadlineNanos), key, level);
+    }
+
+    private <R> Operation<R> startChangeAsync(
+            Key key, ConsistencyLevel changes, Update<R> function, long deadlineNanos) {
         return measured(
                 meters.changes(),
                 meters.changes().begin(),
@@ -579,8 +639,7 @@ public final class MapState<K, V> {
                         .write(
                                 descriptor,
                                 key,
-                                value,
-                                timeToLiveMicros(levels),
+                                value == null ? Step.write(null, null) : writing(value, null, levels),
                                 levels.write(),
                                 levels.writeQuorum(),
                                 awaited,

@@ -65,12 +65,38 @@ final class MapSteps<K, V> {
     }
 
     private boolean isAt(@Nullable Cell cell, String version) {
-        return cell != null && state.isLive(cell) && cell.version().toString().equals(version);
+        return cell != null
+                && state.isLive(cell)
+                && cell.writtenVersion().toString().equals(version);
     }
 
-    /** The same value, whose time begins anew. */
+    /** See {@link io.kvmesh.api.KvMap#touch}. A value that is kept counts as used, which restarts its idle time. */
     Update<Boolean> touch() {
-        return cell -> cell == null || !state.isLive(cell) ? Step.keep(false) : write(cell.value(), true);
+        return cell -> {
+            if (cell == null || !state.isLive(cell)) {
+                return Step.keep(false);
+            }
+            boolean getsNewTime = state.hasIdleTime()
+                    ? levels.timeToLiveMicros() != Levels.AS_THE_MAP_SAYS || cell.expiryMicros() == Cell.NEVER
+                    : state.givesTimeToLive(levels);
+            return getsNewTime ? write(cell.value(), true) : Step.keep(true);
+        };
+    }
+
+    /** The step of {@code replaceAll}: see {@link MapState#rewriting}. */
+    Update<V> rewrite(K key, BiFunction<? super K, ? super V, ? extends V> function) {
+        return ofApplication(old -> {
+            if (old == null) {
+                return Step.keep(null);
+            }
+            V next = Objects.requireNonNull(function.apply(key, old), "new value");
+            return state.rewriting(state.encodeValue(next), next, levels);
+        });
+    }
+
+    /** The step of {@code Entry.setValue}. A value that has expired meanwhile must not come back without an end. */
+    Update<V> rewrite(byte[] encoded) {
+        return cell -> cell == null || !state.isLive(cell) ? Step.keep(null) : state.rewriting(encoded, null, levels);
     }
 
     Update<V> compute(K key, BiFunction<? super K, ? super @Nullable V, ? extends @Nullable V> function) {
@@ -107,7 +133,7 @@ final class MapSteps<K, V> {
     }
 
     private <R> Step<R> write(byte[] encoded, @Nullable R result) {
-        return Step.write(encoded, result, state.timeToLiveMicros(levels));
+        return state.writing(encoded, result, levels);
     }
 
     private <R> Update.OfApplication<R> ofApplication(Function<@Nullable V, Step<R>> function) {

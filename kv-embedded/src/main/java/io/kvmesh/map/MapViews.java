@@ -202,7 +202,7 @@ final class MapViews<K, V> {
                 V value = state.decode(cell);
                 if (cell != null
                         && value != null
-                        && filter.test(new WritingEntry(state.decodeKey(found.key()), value))) {
+                        && filter.test(new WritingEntry(state.decodeKey(found.key()), value, cell))) {
                     removed |= map.removeIfStill(found.key(), cell.value());
                 }
             }
@@ -283,7 +283,7 @@ final class MapViews<K, V> {
         public Iterator<Map.Entry<K, V>> iterator() {
             return new RemovingWalk<>(MapScan::nextRecords, found -> {
                 V value = state.decode(found.cell());
-                return value == null ? null : new WritingEntry(state.decodeKey(found.key()), value);
+                return value == null ? null : new WritingEntry(state.decodeKey(found.key()), value, found.cell());
             });
         }
 
@@ -308,13 +308,16 @@ final class MapViews<K, V> {
     private final class WritingEntry extends SimpleEntry<K, V> {
         private static final long serialVersionUID = 1L;
 
-        WritingEntry(K key, V value) {
+        private final long expiryMicros;
+
+        WritingEntry(K key, V value, Cell cell) {
             super(key, value);
+            this.expiryMicros = cell.expiryMicros();
         }
 
         @Override
         public V setValue(V value) {
-            map.set(getKey(), value);
+            map.setValue(getKey(), value, expiryMicros);
             return super.setValue(value);
         }
     }

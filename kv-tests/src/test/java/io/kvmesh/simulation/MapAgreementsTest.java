@@ -62,13 +62,11 @@ class MapAgreementsTest {
             assertThat(other.get("used")).isEqualTo("x");
         }
         assertThat(map.get("left")).isNull();
-        // Nobody waits for the write by which a read begins the time anew.
-        cluster.runFor(Duration.ofSeconds(1));
         String version = Objects.requireNonNull(map.getVersioned("used")).version();
         assertThat(map.get("used")).isEqualTo("x");
         cluster.runFor(Duration.ofSeconds(30));
         assertThat(map.getVersioned("used"))
-                .as("a read soon after another one writes nothing")
+                .as("a read keeps the version")
                 .satisfies(found -> assertThat(found.version()).isEqualTo(version));
         cluster.runFor(Duration.ofMinutes(11));
         assertThat(map.get("used")).isNull();

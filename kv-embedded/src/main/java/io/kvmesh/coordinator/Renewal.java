@@ -1,0 +1,166 @@
+package io.kvmesh.coordinator;
+
+import io.kvmesh.api.KvException;
+import io.kvmesh.api.StoreClosedException;
+import io.kvmesh.api.WriteTimeoutException;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.KeyOfMap;
+import io.kvmesh.model.Mutation;
+import io.kvmesh.model.Version;
+import io.kvmesh.protocol.Machine;
+import io.kvmesh.protocol.RenewalMachine;
+import io.kvmesh.protocol.Round;
+import io.kvmesh.replica.KeyService;
+import io.kvmesh.runtime.Lane;
+import io.kvmesh.storage.SeenCell;
+import io.kvmesh.storage.StorageEngine;
+import io.kvmesh.storage.WriteCallback;
+import org.jspecify.annotations.Nullable;
+
+/** Stores one renewed cell, in a standalone store or on the replicas. It waits for no turn. Safe for any thread. */
+final class Renewal extends Operation<Void> implements WriteCallback {
+    final KeyCall call;
+    final Cell renewed;
+    private final Renewals renewals;
+
+    /** Null in a standalone store. */
+    private volatile @Nullable RenewalDriver driver;
+
+    Renewal(KeyCall call, Cell renewed, Renewals renewals) {
+        super(call.context(), call.deadlineNanos());
+        this.call = call;
+        this.renewed = renewed;
+        this.renewals = renewals;
+    }
+
+    /** @param mayBlock whether the calling thread may read the disk */
+    void start(boolean mayBlock) {
+        if (!context.isAlone()) {
+            RenewalDriver started = new RenewalDriver(this);
+            driver = started;
+            started.beginRound(Version.NONE, KeyService.DiskAccess.FORBIDDEN);
+        } else if (mayBlock) {
+            storeHere();
+        } else {
+            context.scheduler().schedule(Lane.READ, 0, this::storeHere);
+        }
+    }
+
+    /** Compares first, because a standalone store may purge the tombstone that would hide the cell. */
+    private void storeHere() {
+        StorageEngine engine = context.engine();
+        Mutation mutation = new Mutation(call.map().id(), call.key(), renewed);
+        try {
+            SeenCell seen;
+            do {
+                seen = engine.see(mutation.map(), mutation.key());
+                if (!renewed.renews(Version.of(context.living(seen.cell())))) {
+                    succeed(null);
+                    return;
+                }
+            } while (!engine.writeIfUnchanged(mutation, seen, this));
+        } catch (KvException e) {
+            onFailed(e);
+        }
+    }
+
+    @Override
+    public void onWritten(@Nullable Version newer) {
+        succeed(null);
+    }
+
+    @Override
+    public void onFailed(KvException reason) {
+        renewals.onFailed(call.key(), reason);
+        fail(reason);
+    }
+
+    @Override
+    void expire() {
+        RenewalDriver running = driver;
+        if (running != null) {
+            running.expire();
+        }
+        if (!isDone()) {
+            onFailed(new WriteTimeoutException(context.timeIsOver()));
+        }
+    }
+
+    @Override
+    KvException interrupted(InterruptedException cause) {
+        return new WriteTimeoutException("the calling thread was interrupted", cause);
+    }
+
+    @Override
+    StoreClosedException closed() {
+        return new StoreClosedException("the store was closed");
+    }
+
+    @Override
+    void ending() {
+        context.forgetRead(call.map().id(), call.key());
+        renewals.onEnding(this);
+    }
+
+    private static final class RenewalDriver extends Driver implements RenewalMachine.RenewalEffects {
+        private final Renewal renewal;
+        private final RenewalMachine machine;
+
+        RenewalDriver(Renewal renewal) {
+            super(
+                    renewal.context,
+                    renewal.call.map(),
+                    new KeyOfMap(renewal.call.map().id(), renewal.call.key()),
+                    renewal.deadlineNanos);
+            this.renewal = renewal;
+            this.machine = new RenewalMachine(renewal.renewed, this);
+        }
+
+        @Override
+        Machine machine() {
+            return machine;
+        }
+
+        @Override
+        ReplicaPlan newPlan() {
+            return WriteDriver.plan(context, key.key(), renewal.call.level(), false);
+        }
+
+        @Override
+        Ballot newBallot(Version newerThan) {
+            return Ballot.NONE;
+        }
+
+        @Override
+        Round newRound(ReplicaPlan plan, Ballot ballot) {
+            long hurryNanos = context.clock().monotonicNanos() + Machine.REJECTED_WAIT_NANOS;
+            return new Round(context.self(), plan.quorum(), plan.targets(), Version.NONE, true, hurryNanos);
+        }
+
+        @Override
+        public boolean renews() {
+            return true;
+        }
+
+        @Override
+        public void storeHints(int exchange, boolean chosen) {
+            ReplicaClient replicas = exchange(exchange);
+            later(() -> replicas.storeHints(chosen));
+        }
+
+        @Override
+        public void complete() {
+            later(() -> renewal.succeed(null));
+        }
+
+        @Override
+        boolean mayHaveApplied() {
+            return false;
+        }
+
+        @Override
+        void onFailure(Failure failure) {
+            renewal.onFailed(failure.notApplied("write", "it was not renewed"));
+        }
+    }
+}
