@@ -197,7 +197,7 @@ public final class PlainMap<K, V> {
         return new Entry(
                 plainKey(state.decodeKey(key)),
                 values.toPlain(state.found(cell), state.spec().genericValueType()),
-                cell.version(),
+                cell.writtenVersion(),
                 state.timeLeft(cell));
     }
 
@@ -221,12 +221,13 @@ public final class PlainMap<K, V> {
      */
     public Outcome writeIf(Key key, byte @Nullable [] value, Predicate<@Nullable String> condition) {
         Operation<Outcome> change = state.changed(key, levels.read(), state.conditional(levels), cell -> {
-            String version =
-                    cell == null || !state.isLive(cell) ? null : cell.version().toString();
+            String version = cell == null || !state.isLive(cell)
+                    ? null
+                    : cell.writtenVersion().toString();
             if (!condition.test(version)) {
                 return Step.keep(new Outcome(false, version));
             }
-            return value == null ? Step.write(null, null) : Step.write(value, null, state.timeToLiveMicros(levels));
+            return value == null ? Step.write(null, null) : state.writing(value, null, levels);
         });
         Outcome refused = change.resultNow();
         return refused == null ? applied(change) : refused;
