@@ -331,19 +331,39 @@ public final class EndpointState {
      * @param ready whether it is open, and has all that it ever acknowledged
      * @param stopping whether it is being closed
      * @param apart whether it may have acknowledged writes that no quorum of the agreed ring has
+     * @param alone whether it serves by itself although the ring has not agreed to that
+     * @param startedAway whether the state of the ring that it had stored before this run lists it as away
+     * @param cutOff whether there is a member of the ring that it does not reach directly
      * @param epoch the state of the ring that {@code owed} is about
      * @param owed the members that it has still to brief under that state
      */
-    public record AttendanceNote(boolean ready, boolean stopping, boolean apart, RingEpoch epoch, List<NodeId> owed) {
-        public static final AttendanceNote NONE = new AttendanceNote(false, false, false, RingEpoch.NONE, List.of());
+    public record AttendanceNote(
+            boolean ready,
+            boolean stopping,
+            boolean apart,
+            boolean alone,
+            boolean startedAway,
+            boolean cutOff,
+            RingEpoch epoch,
+            List<NodeId> owed) {
+        public static final AttendanceNote NONE =
+                new AttendanceNote(false, false, false, false, false, false, RingEpoch.NONE, List.of());
 
         private static final int READY = 1;
         private static final int STOPPING = 2;
         private static final int APART = 4;
+        private static final int ALONE = 8;
+        private static final int STARTED_AWAY = 16;
+        private static final int CUT_OFF = 32;
 
         public byte[] encode() {
-            ByteWriter writer =
-                    new ByteWriter(32).putByte((ready ? READY : 0) | (stopping ? STOPPING : 0) | (apart ? APART : 0));
+            ByteWriter writer = new ByteWriter(32)
+                    .putByte((ready ? READY : 0)
+                            | (stopping ? STOPPING : 0)
+                            | (apart ? APART : 0)
+                            | (alone ? ALONE : 0)
+                            | (startedAway ? STARTED_AWAY : 0)
+                            | (cutOff ? CUT_OFF : 0));
             writer.putLong(epoch.lineage()).putLong(epoch.number());
             writer.putInt(owed.size());
             owed.forEach(node -> writer.putLong(node.value()));
@@ -360,7 +380,14 @@ public final class EndpointState {
                 owed.add(new NodeId(reader.readLong()));
             }
             return new AttendanceNote(
-                    (flags & READY) != 0, (flags & STOPPING) != 0, (flags & APART) != 0, epoch, List.copyOf(owed));
+                    (flags & READY) != 0,
+                    (flags & STOPPING) != 0,
+                    (flags & APART) != 0,
+                    (flags & ALONE) != 0,
+                    (flags & STARTED_AWAY) != 0,
+                    (flags & CUT_OFF) != 0,
+                    epoch,
+                    List.copyOf(owed));
         }
     }
 }

@@ -384,6 +384,12 @@ public final class Membership implements PeerSessions.Listener {
             return false;
         }
 
+        /**
+         * Tells the state of the ring that all members go by while they reach each other and none is about to stop or
+         * leave; {@link RingEpoch#NONE} while that is not so. Called often.
+         */
+        default void onSettled(RingEpoch state) {}
+
         /** Another view was published. */
         void onViewChanged(ClusterView view);
 

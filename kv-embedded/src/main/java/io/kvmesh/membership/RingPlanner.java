@@ -296,11 +296,17 @@ final class RingPlanner {
             if (goes
                     && state.holders().stream()
                             .anyMatch(other ->
-                                    !other.equals(node) && !state.attendance().misses(other))) {
+                                    !other.equals(node) && !state.attendance().misses(other))
+                    && (!wants || hasQuorumsWithout(state, node))) {
                 return node;
             }
         }
         return null;
+    }
+
+    /** While another member is down, a leave could take the quorum from the replicas that remain. */
+    private boolean hasQuorumsWithout(RingState state, NodeId leaver) {
+        return changeTo(state.changing(List.of(), List.of(leaver), List.of())).hasQuorums(this::isAlive);
     }
 
     private void removeCondemned(RingState state) {
@@ -353,6 +359,9 @@ final class RingPlanner {
                 .toList();
         if (fetching.isEmpty()) {
             propose(state, state.switched());
+        } else if (rollCall.isCancellationWanted(state)) {
+            LOG.info("A member that joins or leaves is being closed; the ring stays as it was");
+            propose(state, state.cancelled());
         } else if (canTakeOutInstead(state)) {
             LOG.info("Members that are gone for good are taken out before the ring changes otherwise");
             propose(state, state.cancelled());

@@ -5,6 +5,7 @@ import io.kvmesh.api.MemberState;
 import io.kvmesh.api.StoreException;
 import io.kvmesh.gossip.EndpointState;
 import io.kvmesh.gossip.EndpointState.AttendanceNote;
+import io.kvmesh.gossip.EndpointState.EndpointStatus;
 import io.kvmesh.gossip.Roster;
 import io.kvmesh.membership.Membership.Owed;
 import io.kvmesh.metadata.NodeStoreException;
@@ -18,6 +19,7 @@ import io.kvmesh.runtime.Signal;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Collection;
+import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
@@ -37,12 +39,14 @@ import org.slf4j.LoggerFactory;
  *       who count afterwards, and the former <em>brief</em> the latter: they bring them all that they have. The second
  *       ends the change, or takes it back.
  *   <li>A member that is being closed begins such a change if a quorum needs it. Members that are down go with it.
+ *       A join or leave that is under way is cancelled or finished first, and no other one begins meanwhile.
  *   <li>A member that comes back is briefed once before its change begins, so that the change is short.
  *   <li>Each member of an even pair has everything. So one state is enough to go on without the other. A witness
  *       makes the majority for that state after a crash.
  *   <li>Without a witness the survivor of a pair goes on in {@link Solitude}. If the other member turns out to have
  *       written nothing alone, it comes back as one that was away. Else both count at once, so that reads find the
  *       newer value of each key, and brief each other.
+ *   <li>Of the members that hear each other, at most one goes on alone: the one that counted last.
  * </ol>
  */
 final class RollCall {
@@ -66,6 +70,10 @@ final class RollCall {
     private boolean partnerWasEven;
     /** What was known of the other one of a pair when this member began to be alone. */
     private @Nullable EndpointState partnerBefore;
+    /** Whether the close of this member has had to wait for a join or leave. */
+    private boolean waitedForMove;
+    /** Whether the first state of the ring in this run listed this member as away; null before that state. */
+    private @Nullable Boolean startedAway;
 
     RollCall(MembershipSeams seams, Roster roster, ViewBuilder views, MemberRecords records) {
         this.seams = seams;
@@ -97,6 +105,10 @@ final class RollCall {
             throw new StoreException("this member is not alone: it hears " + names(living)
                     + ". Admin.removeMember takes out members that do not come back.");
         }
+        NodeId preferred = countingOthers(state).isEmpty() ? null : preferredToGoOn(state);
+        if (preferred != null) {
+            throw new StoreException("this member is not alone: it hears " + describePreferred(state, preferred));
+        }
         Solitude before = views.solitude();
         long sinceMicros =
                 before.isAlone() ? before.sinceMicros() : seams.clock().wallMicros();
@@ -113,6 +125,9 @@ final class RollCall {
     /** Does what needs no agreement, and tells the others where this member stands. */
     void look() {
         RingState state = views.rings().state();
+        if (state != null && startedAway == null) {
+            startedAway = state.attendance().misses(self);
+        }
         if (state != null && state.isServing()) {
             lookAtSolitude(state);
         }
@@ -121,30 +136,58 @@ final class RollCall {
                 seams.listener().isReady(),
                 mayStop != null,
                 views.solitude().isApart(),
+                views.solitude().isAlone(),
+                Boolean.TRUE.equals(startedAway),
+                state != null && !state.seats().keySet().stream().allMatch(this::isReached),
                 owed == null ? RingEpoch.NONE : owed.epoch(),
                 owed == null ? List.of() : owed.members());
         if (!note.equals(noteOf(self))) {
             roster.tell(EndpointState.ATTENDANCE, note.encode());
         }
+        seams.listener().onSettled(state != null && isSettled(state) ? state.epoch() : RingEpoch.NONE);
         String absence = state == null ? "" : describe(state);
         if (views.absence(absence) && mayStop == null && absence.endsWith(WAY_OUT)) {
             LOG.warn("Calls are refused: {}", absence);
         }
-        if (mayStop != null
-                && !mayStop.isFired()
-                && (state == null || !(isWorthWaiting(state) || isStillCountedOn(state)))) {
-            mayStop.fire();
+        if (mayStop != null && !mayStop.isFired()) {
+            if (state != null && (isWorthWaiting(state) || isStillCountedOn(state))) {
+                waitedForMove |= state.isChanging();
+            } else {
+                mayStop.fire();
+            }
         }
+    }
+
+    /**
+     * Whether each member reaches all members of the ring, goes by this state, and is not about to stop or leave. A
+     * member's own view cannot tell that: two members that are cut off from each other are both alive to a third.
+     */
+    private boolean isSettled(RingState state) {
+        return roster.endpoints().stream().allMatch(told -> {
+            NodeId node = told.peer().node();
+            AttendanceNote note = told.attendance();
+            if (state.standing(node) == null) {
+                // A member without a place in the ring still coordinates calls.
+                return !note.cutOff() || !isThere(node);
+            }
+            return note.ready()
+                    && !note.stopping()
+                    && !note.cutOff()
+                    && told.status() != EndpointStatus.LEAVING
+                    && told.ring().epoch().equals(state.epoch());
+        });
     }
 
     /** Whether a member that is to go on without this one has not taken that state over yet, as for its read leases. */
     private boolean isStillCountedOn(RingState state) {
-        return state.attendance().misses(self)
-                && countingOthers(state).stream()
-                        .filter(this::isThere)
-                        .map(roster::endpoint)
-                        .anyMatch(told -> told != null
-                                && state.epoch().isAfter(told.ring().epoch()));
+        List<NodeId> awaited = waitedForMove
+                ? roster.others(MemberState.ALIVE)
+                : state.attendance().misses(self) ? countingOthers(state) : List.of();
+        return awaited.stream()
+                .filter(this::isThere)
+                .map(roster::endpoint)
+                .anyMatch(told ->
+                        told != null && state.epoch().isAfter(told.ring().epoch()));
     }
 
     /** Null if it is not known yet for the present state. */
@@ -162,8 +205,9 @@ final class RollCall {
     private void lookAtSolitude(RingState state) {
         Solitude solitude = views.solitude();
         if (solitude.isAlone()) {
-            if (!isPartnerBehind(state)
-                    && countingOthers(state).stream().anyMatch(node -> isMet(node) && isReady(node))) {
+            boolean meetsOneThatCounts = !isPartnerBehind(state)
+                    && countingOthers(state).stream().anyMatch(node -> isMet(node) && isReady(node));
+            if (meetsOneThatCounts || (state.attendance().misses(self) && preferredToGoOn(state) != null)) {
                 become(solitude.over());
             }
             return;
@@ -186,6 +230,31 @@ final class RollCall {
             become(new Solitude(
                     Solitude.Kind.ASSUMED, state.epoch(), seams.clock().wallMicros()));
         }
+    }
+
+    /**
+     * The member that is to go on alone in the place of this one, among those that it hears; null if there is none. A
+     * member that is alone already keeps that role. Of two that are, the one with the lower rank gives it up.
+     */
+    private @Nullable NodeId preferredToGoOn(RingState state) {
+        Comparator<NodeId> rank = Comparator.<NodeId, Boolean>comparing(node -> isAlone(node, state))
+                .thenComparing(node -> state.attendance().away().getOrDefault(node, Long.MAX_VALUE))
+                // Members that were down go away together with the one that is closed, and learn of that later.
+                .thenComparing(node -> noteOf(node).startedAway());
+        Comparator<NodeId> order = rank.thenComparing(Comparator.naturalOrder());
+        return state.holders().stream()
+                .filter(node -> !node.equals(self) && isStaying(node))
+                .max(order)
+                .filter(best -> (views.solitude().isAlone() ? order : rank).compare(best, self) > 0)
+                .orElse(null);
+    }
+
+    private boolean isAlone(NodeId node, RingState state) {
+        if (node.equals(self)) {
+            return views.solitude().isAlone();
+        }
+        EndpointState told = roster.endpoint(node);
+        return told != null && told.attendance().alone() && told.ring().epoch().equals(state.epoch());
     }
 
     private boolean mayAssume(RingState state) {
@@ -240,6 +309,9 @@ final class RollCall {
     /** The state that this member proposes in its own cause, whosever turn it is; null for none. */
     @Nullable
     RingState ownProposal(RingState state) {
+        if (mayStop != null && !mayStop.isFired() && needsCancellation(self, state)) {
+            return state.cancelled();
+        }
         NodeId partner = partner(state);
         if (partner != null && isPartnerBehind(state)) {
             boolean isLost = !state.witnesses().isEmpty()
@@ -253,6 +325,29 @@ final class RollCall {
         }
         Attendance without = mayStop == null || mayStop.isFired() ? null : withoutSelf(state);
         return without == null ? null : state.attended(without);
+    }
+
+    /** Whether the join or leave is to be cancelled for a member that is being closed and cannot propose that. */
+    boolean isCancellationWanted(RingState state) {
+        return state.seats().keySet().stream()
+                .filter(node -> isThere(node) && noteOf(node).stopping())
+                .anyMatch(node -> !state.voters().contains(node) && needsCancellation(node, state));
+    }
+
+    /**
+     * Whether the others can go on without a member only if the move of partitions is cancelled: quorums change in a
+     * steady ring only. The removal of a lost member is never cancelled, since it restores the quorums.
+     */
+    private boolean needsCancellation(NodeId closing, RingState state) {
+        if (state.phase() != RingState.Phase.STREAMING || !state.removed().isEmpty() || !isNeeded(closing, state)) {
+            return false;
+        }
+        return state.standing(closing) == RingState.Standing.JOINING
+                || (state.replication().total() > 1
+                        && state.cancelled().holders().stream()
+                                .anyMatch(node -> !node.equals(closing)
+                                        && isStaying(node)
+                                        && !state.attendance().misses(node)));
     }
 
     /** The state that makes it certain that this member is alone, if somebody vouches that the others are gone. */
@@ -272,7 +367,7 @@ final class RollCall {
         if (state.phase() != RingState.Phase.STEADY
                 || state.attendance().next() != null
                 || views.solitude().isApart()
-                || sparedVotes(state) < 0) {
+                || sparedVotes(self, state) < 0) {
             return null;
         }
         Ring before = views.rings().counting();
@@ -282,12 +377,12 @@ final class RollCall {
         for (List<NodeId> going : List.of(withAllDown, List.of(self))) {
             Attendance changing = changing(state, going, List.of());
             Ring after = views.rings().ring().without(changing.finished().away());
-            boolean helps = isVoteNeeded(state)
-                    || neededIn(before)
+            boolean helps = isVoteNeeded(self, state)
+                    || neededIn(self, before)
                             .anyMatch(partition -> !after.replicasOf(partition).contains(self));
             if (helps
                     && state.holders().stream().anyMatch(node -> !changing.misses(node))
-                    && sparedVotes(state.with(changing)) >= 0
+                    && sparedVotes(self, state.with(changing)) >= 0
                     && new RingChange(before, after).hasQuorums(node -> node.equals(self) || isReady(node))) {
                 // At a local level the member in another data centre is not waited for, and may lack the last writes.
                 boolean mayLack =
@@ -299,38 +394,47 @@ final class RollCall {
     }
 
     /** Whether no majority would be left to let the next member stop. */
-    private boolean isVoteNeeded(RingState state) {
-        return state.holders().contains(self) && state.voters().contains(self) && sparedVotes(state) == 0;
+    private boolean isVoteNeeded(NodeId closing, RingState state) {
+        return state.holders().contains(closing)
+                && state.voters().contains(closing)
+                && sparedVotes(closing, state) == 0;
     }
 
     /** How many more voters are there than a majority takes. */
-    private long sparedVotes(RingState state) {
+    private long sparedVotes(NodeId closing, RingState state) {
         List<NodeId> voters = state.voters();
         return voters.stream()
-                        .filter(node -> node.equals(self) || isStaying(node))
+                        .filter(node -> node.equals(closing) || isStaying(node))
                         .count()
                 - (voters.size() / 2 + 1);
     }
 
-    /** The partitions that lose a quorum when this member stops. */
-    private IntStream neededIn(Ring ring) {
+    /** The partitions that lose a quorum when a member stops. */
+    private IntStream neededIn(NodeId closing, Ring ring) {
         return IntStream.range(0, ring.partitions())
-                .filter(partition -> ring.needs(self, partition, node -> node.equals(self) || isStaying(node)));
+                .filter(partition -> ring.needs(closing, partition, node -> node.equals(closing) || isStaying(node)));
+    }
+
+    /** Whether a quorum of voters or of replicas is lost when a member stops. */
+    private boolean isNeeded(NodeId closing, RingState state) {
+        Ring other = views.rings().otherCounting();
+        return isVoteNeeded(closing, state)
+                || neededIn(closing, views.rings().counting()).findAny().isPresent()
+                || (other != null && neededIn(closing, other).findAny().isPresent());
     }
 
     /** Whether others need this member, which is being closed, and may soon be able to do without it. */
     private boolean isWorthWaiting(RingState state) {
-        Ring other = views.rings().otherCounting();
-        boolean isNeeded = isVoteNeeded(state)
-                || neededIn(views.rings().counting()).findAny().isPresent()
-                || (other != null && neededIn(other).findAny().isPresent());
+        if (needsCancellation(self, state)) {
+            return true;
+        }
         List<NodeId> staying = state.seats().keySet().stream()
                 .filter(node -> isStaying(node) && !state.witnesses().contains(node))
                 .toList();
-        if (!isNeeded || staying.isEmpty() || state.replication().total() == 1) {
+        if (!isNeeded(self, state) || staying.isEmpty() || state.replication().total() == 1) {
             return false;
         }
-        return other != null
+        return views.rings().otherCounting() != null
                 || (!state.attendance().misses(self)
                         && (views.solitude().isApart()
                                 || staying.stream()
@@ -395,9 +499,15 @@ final class RollCall {
         return note.epoch().equals(state.epoch()) && note.owed().stream().noneMatch(targets);
     }
 
-    /** Whether members may join and leave: they must not fetch from one that lacks what another one wrote alone. */
+    /**
+     * Whether members may join and leave. They must not fetch from one that lacks what another one wrote alone, nor
+     * come to depend on one that is being closed.
+     */
     boolean allowsMoves(RingState state) {
         return state.attendance().next() == null
+                && roster.endpoints().stream()
+                        .noneMatch(told -> told.attendance().stopping()
+                                && isThere(told.peer().node()))
                 && state.holders().stream()
                         .filter(this::isThere)
                         .map(this::noteOf)
@@ -419,10 +529,12 @@ final class RollCall {
         }
         if (attendance.away().containsKey(self)) {
             List<NodeId> others = countingOthers(state);
-            return others.stream().allMatch(this::isMissing)
-                    ? "this member waits for " + names(others) + ", which went on without it and may have newer values"
-                            + WAY_OUT
-                    : "this member was away, and counts for quorums once it has what it missed from " + names(others);
+            if (!others.stream().allMatch(this::isMissing)) {
+                return "this member was away, and counts for quorums once it has what it missed from " + names(others);
+            }
+            NodeId preferred = preferredToGoOn(state);
+            return "this member waits for " + names(others) + ", which went on without it and may have newer values"
+                    + (preferred == null ? WAY_OUT : "; it hears " + describePreferred(state, preferred));
         }
         if (!attendance.away().isEmpty()) {
             return (countingOthers(state).isEmpty() && state.holders().contains(self)
@@ -439,6 +551,13 @@ final class RollCall {
         }
         boolean isUneven = solitude.isApart() || (partner != null && !isPartnerBehind(state));
         return isUneven || !attendance.isFull() ? "members are bringing each other what they lack" : "";
+    }
+
+    private String describePreferred(RingState state, NodeId preferred) {
+        return names(List.of(preferred))
+                + (isAlone(preferred, state)
+                        ? ", which goes on alone; start what is missing, or take it out with Admin.removeMember there"
+                        : ", which counted for longer; start what is missing, or let that member go on alone");
     }
 
     private static String since(Attendance attendance) {
@@ -491,6 +610,14 @@ final class RollCall {
 
     private boolean isThere(NodeId node) {
         return node.equals(self) || (roster.state(node) == MemberState.ALIVE && !isMissing(node));
+    }
+
+    /** Gossip keeps a member alive through third members, but calls need a connection to it. */
+    private boolean isReached(NodeId node) {
+        return node.equals(self)
+                || (roster.state(node) == MemberState.ALIVE
+                        && seams.messenger().hasSession(node)
+                        && !seams.listener().isSilent(node));
     }
 
     private boolean isMissing(NodeId node) {
