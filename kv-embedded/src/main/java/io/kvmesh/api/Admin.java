@@ -43,15 +43,16 @@ public interface Admin {
     Watch watchHealth(Consumer<Health> listener);
 
     /**
-     * Whether this member may be closed without a key becoming unavailable at QUORUM: all members of the ring are alive
-     * and count, nothing joins or leaves, and the others can go on without this one. They can if they are a quorum of
-     * each key by themselves, which takes three copies, or if the ring is two members that both hold everything.
+     * Whether this member may be closed without a key becoming unavailable at QUORUM: all members of the ring are alive,
+     * count and reach each other, none joins, leaves or is being closed, and the others can go on without this one.
+     * They can if they are a quorum of each key by themselves, which takes three copies, or if the ring is two members
+     * that both hold everything.
      * Replicas whose clocks are off do not count for that, since they may refuse the writes of others;
      * {@link #health()} names them. Of a crash of one of two it says nothing: see {@link KvSettings#goOnAloneAfter}.
      *
      * <p>It is false while any member has trouble of its own: a disk that takes no writes, damaged tables, reads that
      * it holds back, a job that keeps failing. Members tell each other by gossip, so that is known a moment after it
-     * began.
+     * began. A broken link between two members takes a few seconds to be noticed.
      */
     boolean isSafe();
 
@@ -101,7 +102,8 @@ public interface Admin {
      * then the newer value of each key stands. A lock may have two holders, and a counter may lose increments, if
      * another member runs or has gone on without this one.
      *
-     * @throws StoreException if a member that counts is heard, this one holds no keys of a ring, or its disk fails
+     * @throws StoreException if this member hears one that counts, counted for longer than itself, or goes on alone;
+     *     if it holds no keys of a ring; or if its disk fails
      */
     default void goOnAlone() {
         throw new UnsupportedOperationException("this store has no other members");

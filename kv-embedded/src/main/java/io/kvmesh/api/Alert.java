@@ -3,7 +3,7 @@ package io.kvmesh.api;
 import java.time.Instant;
 
 /**
- * A limit of {@link AlertLimits} that is exceeded. Immutable.
+ * A limit of {@link AlertLimits} that is exceeded, or a certificate that expires. Immutable.
  *
  * @param text what is measured, and what to do
  * @param since when the alert began
@@ -16,6 +16,8 @@ public record Alert(Kind kind, String text, Instant since) {
         MEMBER_UNREACHABLE,
         COMPACTION_BEHIND,
         /** More hints wait than half a minute ago, and then more than a minute ago. */
-        HINTS_GROWING
+        HINTS_GROWING,
+        /** This member's certificate for the mesh or for HTTPS expires within 14 days, or has expired. */
+        CERTIFICATE_EXPIRING
     }
 }

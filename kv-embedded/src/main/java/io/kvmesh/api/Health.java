@@ -6,23 +6,40 @@ import java.util.List;
  * The condition of a store. Immutable.
  *
  * @param problems a sentence each, empty exactly when the status is OK
+ * @param available whether all keys can be read through this member at the store's read level. It is false with
+ *     {@link Status#CLOSED}, and with {@link Status#READ_ONLY} when reads fail as well as writes
  */
-public record Health(Status status, List<String> problems) {
+public record Health(Status status, List<String> problems, boolean available) {
     public Health {
         problems = List.copyOf(problems);
     }
 
-    @Override
-    public String toString() {
-        return problems.isEmpty() ? status.toString() : status + ": " + String.join("; ", problems);
+    /** The health of a store that is available unless it is closed. */
+    public Health(Status status, List<String> problems) {
+        this(status, problems, status != Status.CLOSED);
     }
 
-    /** From good to bad. */
+    /** The status and the problems. An open store that is not {@link #available()} is called UNAVAILABLE. */
+    @Override
+    public String toString() {
+        String label = available || status == Status.CLOSED ? status.toString() : "UNAVAILABLE";
+        return problems.isEmpty() ? label : label + ": " + String.join("; ", problems);
+    }
+
+    /** From good to bad. No constant is added, so a {@code switch} over these four stays exhaustive. */
     public enum Status {
         OK,
-        /** Works, with fewer replicas than asked for, or with members missing. */
+        /**
+         * Reads and writes at the store's levels work, but something needs attention, such as a missing member, a
+         * change of the ring or an alert. Calls at higher levels may fail. So do atomic maps, locks and counters while
+         * one of two members goes on alone after a crash.
+         */
         DEGRADED,
-        /** Reads work, writes are refused. That ends by itself when the disk has room and works again. */
+        /**
+         * Calls fail. Writes of some or all keys are refused, because a disk is full or fails, or too few replicas can
+         * be reached. {@link Health#available()} tells whether reads still work. The status ends by itself when its
+         * cause does.
+         */
         READ_ONLY,
         CLOSED
     }

@@ -36,6 +36,7 @@ public final class Alerts {
      * @param nanos of the monotonic clock
      * @param latencies of the last minute, by the kind of call
      * @param silent members of the ring that are not alive, each by a text that names it
+     * @param certificateProblems a sentence for each certificate that expires soon, or has expired
      */
     public record Reading(
             long nanos,
@@ -44,7 +45,8 @@ public final class Alerts {
             double diskShare,
             Set<String> silent,
             long compactionPendingBytes,
-            long hints) {}
+            long hints,
+            List<String> certificateProblems) {}
 
     public Alerts(AlertLimits limits) {
         this.limits = limits;
@@ -63,6 +65,8 @@ public final class Alerts {
                 case MEMBER_UNREACHABLE -> unreachable(now);
                 case COMPACTION_BEHIND -> compaction(now);
                 case HINTS_GROWING -> hints(now);
+                case CERTIFICATE_EXPIRING ->
+                    now.certificateProblems().isEmpty() ? null : String.join("; ", now.certificateProblems());
             };
             if (text != null) {
                 Alert before = standing.get(kind);

@@ -21,7 +21,9 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -40,6 +42,9 @@ final class Admission implements PeerSessions.Listener {
     /** For how long a reason is shown. One that lasts is told again every minute. */
     private static final long REJECTION_NANOS = TimeUnit.MINUTES.toNanos(2);
 
+    /** A member that gossip tells of is reported as unreachable when its handshake takes longer than this. */
+    private static final long HANDSHAKE_NANOS = TimeUnit.SECONDS.toNanos(2);
+
     private final KvConfig config;
     private final Environment environment;
     private final Transport transport;
@@ -55,6 +60,9 @@ final class Admission implements PeerSessions.Listener {
     private final Set<NodeId> silentPeers = ConcurrentHashMap.newKeySet();
     /** Where another process was found that has this member's identity. */
     private volatile @Nullable PeerAddress sameIdentity;
+
+    /** Since when each living member has had no session with this one. Changed on the control lane only. */
+    private final Map<NodeId, Long> sessionlessSinceNanos = new ConcurrentHashMap<>();
 
     private record Rejection(String reason, long atNanos) {}
 
@@ -73,6 +81,32 @@ final class Admission implements PeerSessions.Listener {
     /** Whether a member answers none of this member's requests, although others may hear it. */
     boolean isSilent(NodeId node) {
         return silentPeers.contains(node);
+    }
+
+    /**
+     * Names a living member that this one cannot reach; empty if there is none. To be called often, on the control
+     * lane.
+     */
+    Optional<String> lookForBrokenLink(Predicate<NodeId> hasSession) {
+        ClusterView view = membership.get().view();
+        long nowNanos = environment.clock().monotonicNanos();
+        Predicate<NodeId> lacksSession =
+                node -> !node.equals(view.self()) && view.isAlive(node) && !hasSession.test(node);
+        sessionlessSinceNanos.keySet().removeIf(lacksSession.negate());
+        view.members().keySet().stream()
+                .filter(lacksSession)
+                .forEach(node -> sessionlessSinceNanos.putIfAbsent(node, nowNanos));
+        return unanswering(view)
+                .findFirst()
+                .map(member -> "no answer from " + member.node() + " at " + member.address());
+    }
+
+    private Stream<ClusterView.Member> unanswering(ClusterView view) {
+        long nowNanos = environment.clock().monotonicNanos();
+        return view.members().values().stream()
+                .filter(member -> member.state() == MemberState.ALIVE)
+                .filter(member -> silentPeers.contains(member.node())
+                        || nowNanos - sessionlessSinceNanos.getOrDefault(member.node(), nowNanos) > HANDSHAKE_NANOS);
     }
 
     /** Which peers refuse this member or do not answer it; empty if there are none. */
@@ -234,8 +268,7 @@ final class Admission implements PeerSessions.Listener {
     }
 
     private Optional<String> silence() {
-        List<String> texts = membership.get().view().members().values().stream()
-                .filter(member -> member.state() == MemberState.ALIVE && silentPeers.contains(member.node()))
+        List<String> texts = unanswering(membership.get().view())
                 .map(member -> "member " + member.node() + " at " + member.address()
                         + " is alive but does not answer this one, which dials it anew")
                 .toList();

@@ -7,6 +7,7 @@ import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.MemberState;
 import io.kvmesh.api.OverloadedException;
 import io.kvmesh.api.Watch;
+import io.kvmesh.coordinator.Availability;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.ring.Replication;
@@ -18,7 +19,6 @@ import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
 import io.kvmesh.storage.Damages.Damage;
 import io.kvmesh.storage.StorageEngine;
-import io.kvmesh.transport.Messenger;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -40,6 +40,9 @@ import org.slf4j.LoggerFactory;
 final class HealthCheck {
     /** More damaged tables than this are only counted. */
     private static final int TABLES_MAX = 10;
+
+    /** How the trouble of a read-only member begins. Other members recognise it by that, so it must not change. */
+    private static final String WRITES_REFUSED = "writes are refused: ";
 
     private final KvConfig config;
     private final StorageEngine engine;
@@ -78,13 +81,12 @@ final class HealthCheck {
         boolean complete = ring.isPair()
                 || current.ring().members().size() >= current.ring().replicationFactor();
         // After a cut a member may be alive by what others tell, before this one has dialled it again.
-        Messenger messenger = mesh.messenger();
-        boolean allAlive = current.ring().members().stream()
-                .allMatch(node -> node.equals(current.self()) || (current.isAlive(node) && messenger.hasSession(node)));
+        boolean allAlive = current.ring().members().stream().allMatch(node -> mesh.reaches(current, node));
         Set<NodeId> clocksOff = mesh.clocks().findings().off();
         // A member whose own clock is off can be stopped: the others agree.
         return complete
                 && allAlive
+                && mesh.isSettled(current)
                 && (ring.isPair()
                         ? clocksOff.stream().allMatch(current.self()::equals)
                         : canDoWithout(current, clocksOff))
@@ -123,7 +125,16 @@ final class HealthCheck {
     Health health() {
         List<String> warnings = new ArrayList<>(
                 mesh == null ? List.of() : mesh.clocks().findings().problems());
-        alerts.forEach(alert -> warnings.add(alert.text()));
+        List<Alert> standing = alerts;
+        standing.forEach(alert -> warnings.add(alert.text()));
+        if (mesh != null) {
+            // Without metrics there are no alerts. A restart renews the certificate, so it is no reason not to stop.
+            mesh.certificate()
+                    .problem()
+                    .filter(problem ->
+                            standing.stream().noneMatch(alert -> alert.text().contains(problem)))
+                    .ifPresent(warnings::add);
+        }
         return health(warnings);
     }
 
@@ -133,11 +144,43 @@ final class HealthCheck {
             return new Health(Health.Status.CLOSED, List.of("the store is closed"));
         }
         List<String> problems = ownProblems();
-        Health.Status worst = engine.readOnlyReason().isEmpty() ? Health.Status.OK : Health.Status.READ_ONLY;
+        int unreadable = mesh == null ? 0 : unreadablePartitions(mesh);
+        int unwritable = mesh == null ? 0 : unwritablePartitions(mesh);
+        if (unreadable > 0) {
+            problems.add(failing("reads", config.readConsistency(), unreadable));
+        } else if (unwritable > 0) {
+            problems.add(failing("writes", config.writeConsistency(), unwritable));
+        }
         problems.addAll(warnings);
         addMeshProblems(problems);
-        Health.Status status = worst == Health.Status.OK && !problems.isEmpty() ? Health.Status.DEGRADED : worst;
-        return new Health(status, problems);
+        if (unreadable > 0 || unwritable > 0 || engine.readOnlyReason().isPresent()) {
+            return new Health(Health.Status.READ_ONLY, problems, unreadable == 0);
+        }
+        return new Health(problems.isEmpty() ? Health.Status.OK : Health.Status.DEGRADED, problems);
+    }
+
+    private int unreadablePartitions(Mesh joined) {
+        ClusterView view = joined.view();
+        return Availability.unreadablePartitions(view, config.readConsistency(), node -> joined.reaches(view, node));
+    }
+
+    private int unwritablePartitions(Mesh joined) {
+        if (config.sloppyQuorum()) {
+            // Other members take the writes of the replicas that are missing.
+            return 0;
+        }
+        ClusterView view = joined.view();
+        MemberClocks.Findings clocks = joined.clocks().findings();
+        return Availability.unwritablePartitions(view, config.writeConsistency(), node -> {
+            ClusterView.Member member = view.member(node);
+            boolean isReadOnly = member != null && member.trouble().startsWith(WRITES_REFUSED);
+            return joined.reaches(view, node) && !isReadOnly && !clocks.rejectsOwnTimestamps(node);
+        });
+    }
+
+    private String failing(String calls, ConsistencyLevel level, int partitions) {
+        return calls + " at " + level + " fail for " + partitions + " of " + config.partitions()
+                + " partitions, since too few of their replicas serve this member";
     }
 
     /** What is wrong with this member's disk and its work in the background, the worst first. */
@@ -146,7 +189,7 @@ final class HealthCheck {
         if (closed.getAsBoolean()) {
             return problems;
         }
-        engine.readOnlyReason().ifPresent(reason -> problems.add("writes are refused: " + reason));
+        engine.readOnlyReason().ifPresent(reason -> problems.add(WRITES_REFUSED + reason));
         problems.addAll(damageProblems());
         problems.addAll(scheduler.jobProblems());
         engine.mergeProblem().ifPresent(problems::add);

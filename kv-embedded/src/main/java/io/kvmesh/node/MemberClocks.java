@@ -280,6 +280,11 @@ final class MemberClocks {
             return new TreeSet<>(aheadMicros.keySet());
         }
 
+        /** Whether a member's clock is so far behind that it rejects this member's writes, with no majority to go by. */
+        boolean rejectsOwnTimestamps(NodeId node) {
+            return !isAgreed && aheadMicros.getOrDefault(node, 0L) < -HybridClock.AHEAD_MICROS_MAX;
+        }
+
         /** A sentence for each clock that is off. */
         List<String> problems() {
             List<String> problems = new ArrayList<>();

@@ -51,7 +51,7 @@ record MemberMetrics(
         }
     }
 
-    List<Metric> gather(StorageInfo storage, Disk disk) {
+    List<Metric> gather(StorageInfo storage, Disk disk, List<CertificateWatch> certificates) {
         MetricList to = new MetricList();
         meters.all().forEach(meter -> meter.report(to));
         to.counter("cached_reads_total", "Reads that the cache of hot keys answered.")
@@ -70,10 +70,20 @@ record MemberMetrics(
             to.gauge("alert", "1 while the member itself raises this alert.")
                     .add(standing.contains(kind) ? 1 : 0, "alert", label(kind));
         }
-        Health.Status health = admin.health().status();
+        for (CertificateWatch certificate : certificates) {
+            certificate
+                    .timeLeft()
+                    .ifPresent(left -> to.gauge(
+                                    "certificate_expiry_seconds",
+                                    "Time until this member's certificate expires; negative after that.")
+                            .add((double) left.toSeconds(), "use", certificate.use()));
+        }
+        Health health = admin.health();
+        to.gauge("available", "1 while all keys can be read through this member.")
+                .add(health.available() ? 1 : 0);
         for (Health.Status status : Health.Status.values()) {
             to.gauge("health", "1 for the present status of the member.")
-                    .add(status == health ? 1 : 0, "status", label(status));
+                    .add(status == health.status() ? 1 : 0, "status", label(status));
         }
         return to.toList();
     }

@@ -85,8 +85,8 @@ final class Mesh implements Membership.Listener {
 
     /** How long a member that is closed waits for the others to agree that they go on without it. */
     private static final long STEP_BACK_NANOS = TimeUnit.SECONDS.toNanos(2);
-    /** How much longer while another member is being briefed. Containers are killed after 30 s as a rule. */
-    private static final long HAND_OVER_NANOS = TimeUnit.SECONDS.toNanos(18);
+    /** How often it waits so long while the ring is changing. Containers are killed after 30 s as a rule. */
+    private static final int STEP_BACK_WAITS_MAX = 10;
     /** How long the opening waits until a member that was away counts again. Later that goes on in the background. */
     private static final long RETURN_NANOS = TimeUnit.SECONDS.toNanos(10);
 
@@ -112,6 +112,7 @@ final class Mesh implements Membership.Listener {
     private final AntiEntropy antiEntropy;
     private final MemberClocks clocks;
     private final Admission admission;
+    private final CertificateWatch certificate;
     private final Signal returned = new Signal();
     private final DirectoryHistory directoryHistory;
     /** Whether the last view was of a merging member. Used on the control lane only. */
@@ -127,6 +128,7 @@ final class Mesh implements Membership.Listener {
     private volatile boolean catchingUp;
 
     private volatile boolean serving;
+    private volatile RingEpoch settled = RingEpoch.NONE;
 
     Mesh(
             KvConfig config,
@@ -139,6 +141,7 @@ final class Mesh implements Membership.Listener {
         this.config = config;
         this.environment = environment;
         this.fence = replica.fence();
+        this.certificate = CertificateWatch.ofMesh(config, environment.clock());
         RandomSource random = environment.random().split();
         this.engineNode = engine.nodeId();
         PeerId self = new PeerId(engine.nodeId(), engine.generation());
@@ -265,6 +268,10 @@ final class Mesh implements Membership.Listener {
         return clocks;
     }
 
+    CertificateWatch certificate() {
+        return certificate;
+    }
+
     PeerMessenger messenger() {
         return messenger;
     }
@@ -297,12 +304,22 @@ final class Mesh implements Membership.Listener {
             return;
         }
         Signal mayStop = membership.stepBack(hasOwnWrites);
-        if (!await(mayStop, STEP_BACK_NANOS) && !view().attendance().isFull()) {
-            await(mayStop, HAND_OVER_NANOS);
+        for (int waits = 0; waits < STEP_BACK_WAITS_MAX; waits++) {
+            RingEpoch before = view().epoch();
+            if (await(mayStop, STEP_BACK_NANOS) || isAtRest(view(), before)) {
+                break;
+            }
         }
         if (!mayStop.isFired()) {
             LOG.warn("This member is closed although the others have not agreed to go on without it");
         }
+    }
+
+    /** Whether the ring has stayed in one state, and no join, leave or change of quorums is under way in it. */
+    private static boolean isAtRest(ClusterView view, RingEpoch before) {
+        return view.epoch().equals(before)
+                && view.otherRing() == null
+                && view.attendance().isFull();
     }
 
     private boolean await(Signal signal, long nanos) {
@@ -334,6 +351,7 @@ final class Mesh implements Membership.Listener {
     void start(Settler settler, Supplier<List<String>> newOwnProblems) {
         ownProblems = newOwnProblems;
         PeerAddress address = bind();
+        certificate.start(environment.scheduler());
         boolean wasMember;
         try {
             wasMember = joinFrom(environment.nodeStores().open(config.directory()), address);
@@ -387,6 +405,21 @@ final class Mesh implements Membership.Listener {
     @Override
     public boolean isSilent(NodeId node) {
         return admission.isSilent(node);
+    }
+
+    @Override
+    public void onSettled(RingEpoch state) {
+        settled = state;
+    }
+
+    /** Whether all members go by the state of this view and reach each other, and none is about to stop or leave. */
+    boolean isSettled(ClusterView view) {
+        return settled.equals(view.epoch());
+    }
+
+    /** Whether requests of this member arrive at a member, and are answered. */
+    boolean reaches(ClusterView view, NodeId node) {
+        return node.equals(view.self()) || (view.isAlive(node) && messenger.hasSession(node) && !isSilent(node));
     }
 
     private void catchUp(long poweredMicros) {
@@ -461,6 +494,7 @@ final class Mesh implements Membership.Listener {
 
     @Override
     public String trouble() {
+        Optional<String> brokenLink = admission.lookForBrokenLink(messenger::hasSession);
         List<String> own = ownProblems.get();
         if (!own.isEmpty()) {
             return own.get(0);
@@ -471,6 +505,9 @@ final class Mesh implements Membership.Listener {
         return Optional.ofNullable(unsaved)
                 .or(rebuild::progress)
                 .or(givingUp::hindrance)
+                .or(() -> brokenLink)
+                // A member that is restarted could not connect to this one again.
+                .or(() -> certificate.isExpired() ? certificate.problem() : Optional.empty())
                 .orElse("");
     }
 

@@ -48,6 +48,8 @@ public final class Monitor implements AutoCloseable {
     private final Environment environment;
     private final MemberMetrics source;
     private final Alerts alerts;
+    private final CertificateWatch httpsCertificate;
+    private final List<CertificateWatch> certificates;
     private final Consumer<List<Alert>> onAlerts;
     private final Deque<Point> points = new ArrayDeque<>();
     private List<Metric> metrics = List.of();
@@ -112,12 +114,16 @@ public final class Monitor implements AutoCloseable {
         this.source = source;
         this.alerts = new Alerts(config.alertLimits());
         this.onAlerts = onAlerts;
+        this.httpsCertificate = CertificateWatch.ofHttps(config, environment.clock());
+        Mesh mesh = source.mesh();
+        this.certificates = mesh == null ? List.of(httpsCertificate) : List.of(mesh.certificate(), httpsCertificate);
     }
 
     synchronized void start() {
         String member = source.admin().nodeId();
         jmx = JmxMetrics.register(member, this::metrics);
         micrometer = hasMicrometer() ? new MicrometerMetrics(member) : null;
+        httpsCertificate.start(environment.scheduler());
         look();
         environment
                 .scheduler()
@@ -143,7 +149,7 @@ public final class Monitor implements AutoCloseable {
     }
 
     private void gather(StorageInfo storage, Disk disk) {
-        metrics = source.gather(storage, disk);
+        metrics = source.gather(storage, disk, certificates);
         metricsNanos = environment.clock().monotonicNanos();
     }
 
@@ -214,7 +220,8 @@ public final class Monitor implements AutoCloseable {
                 disk.share(),
                 silent,
                 storage.compactions().pendingBytes(),
-                hints));
+                hints,
+                certificates.stream().flatMap(watch -> watch.problem().stream()).toList()));
         standing.stream()
                 .filter(alert -> alert.since().equals(now))
                 .forEach(alert -> LOG.warn("Alert: {}", alert.text()));

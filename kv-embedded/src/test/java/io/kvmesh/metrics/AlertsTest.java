@@ -34,7 +34,8 @@ class AlertsTest {
                     disk,
                     silent,
                     pendingBytes,
-                    hints));
+                    hints,
+                    List.of()));
         }
         return standing;
     }

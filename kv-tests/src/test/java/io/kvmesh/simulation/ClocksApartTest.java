@@ -64,12 +64,17 @@ class ClocksApartTest {
         cluster.runFor(ROUNDS);
         for (SimMember member : cluster.members()) {
             SimMember other = cluster.member(1 - member.index());
-            assertThat(member.store().health().problems())
-                    .singleElement()
+            // Writes fail through the member whose clock is ahead, which is its first problem.
+            boolean isAhead = member.index() == 0;
+            Health health = member.store().health();
+            assertThat(health.status()).isEqualTo(isAhead ? Health.Status.READ_ONLY : Health.Status.DEGRADED);
+            assertThat(health.problems())
+                    .hasSize(isAhead ? 2 : 1)
+                    .last()
                     .asString()
                     .contains(
                             other.address().toString(),
-                            member.index() == 0 ? "7.0 s behind" : "7.0 s ahead of",
+                            isAhead ? "7.0 s behind" : "7.0 s ahead of",
                             "no majority tells which is right");
             assertThat(member.store().admin().isSafe()).isFalse();
         }

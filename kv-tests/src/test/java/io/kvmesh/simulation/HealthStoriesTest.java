@@ -4,7 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.kvmesh.api.Admin;
+import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.Health;
+import io.kvmesh.api.KvException;
 import io.kvmesh.api.KvMap;
 import io.kvmesh.api.OverloadedException;
 import io.kvmesh.api.RingInfo;
@@ -17,6 +19,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
@@ -62,14 +65,54 @@ class HealthStoriesTest {
         assertThat(two.withoutQuorum()).isBetween(1, PARTITIONS - 1);
         assertThat(two.unreachable()).isZero();
         assertThat(two.worst()).first().extracting(PartitionInfo::alive).isEqualTo(1);
-        assertThat(admin(0).health().status()).isEqualTo(Health.Status.DEGRADED);
+        assertThat(admin(0).health().status()).isEqualTo(Health.Status.READ_ONLY);
+        assertThat(admin(0).health().available()).isFalse();
         assertThat(admin(0).health().toString())
-                .startsWith("DEGRADED: " + two.withoutQuorum()
-                        + " of 64 partitions have too few living replicas for a quorum; member ");
+                .startsWith("UNAVAILABLE: reads at LOCAL_QUORUM fail for " + two.withoutQuorum() + " of 64 partitions")
+                .contains(two.withoutQuorum() + " of 64 partitions have too few living replicas for a quorum; member ");
         assertThat(two.toString())
                 .contains("STEADY: 64 partitions of 3 copies, 64 under-replicated, " + two.withoutQuorum()
                         + " without a quorum, 0 unreachable");
         assertThat(two.worst().get(0).toString()).contains(": 1 of [").endsWith("] alive");
+    }
+
+    @Test
+    void aMemberThatReachesNoQuorumIsUnavailableAlthoughAllAreAlive() {
+        start(4, 3, 1);
+        cluster.network().cut(0, 1);
+        cluster.network().cut(0, 2);
+        cluster.runFor(Duration.ofSeconds(10));
+
+        assertThat(admin(0).ring().withoutQuorum()).isZero();
+        assertThat(admin(0).health().available()).isFalse();
+        assertThat(admin(3).health().status()).isEqualTo(Health.Status.DEGRADED);
+        assertThat(admin(3).health().toString()).contains("says: no answer from " + admin(0).nodeId());
+    }
+
+    @Test
+    void aMemberIsReadOnlyWhileTheDisksOfTheOtherReplicasAreFull() {
+        start(3, 3, 1);
+        map(0).set("k", "v");
+        cluster.members()
+                .subList(1, 3)
+                .forEach(member -> member.disk().limitBytes(member.disk().usedBytes()));
+        assertThatThrownBy(() -> IntStream.range(0, 1_000).forEach(key -> map(0).set("k" + key, "v".repeat(1_000))))
+                .isInstanceOf(KvException.class);
+        cluster.runFor(Duration.ofSeconds(1));
+
+        assertThat(admin(0).health().toString()).startsWith("READ_ONLY: writes at LOCAL_QUORUM fail for 64 of 64");
+        assertThat(map(0).get("k")).isEqualTo("v");
+    }
+
+    @Test
+    void theStatusGoesByTheLevelsOfTheStore() {
+        cluster = SimCluster.of(3)
+                .configure(builder -> builder.consistency(ConsistencyLevel.ONE, ConsistencyLevel.ALL))
+                .seed(1)
+                .start();
+        cluster.member(2).stop();
+
+        assertThat(admin(0).health().toString()).startsWith("READ_ONLY: writes at ALL fail");
     }
 
     @Test

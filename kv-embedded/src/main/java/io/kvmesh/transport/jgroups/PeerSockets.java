@@ -19,7 +19,6 @@ import java.net.Socket;
 import java.net.SocketAddress;
 import java.net.SocketException;
 import java.net.SocketTimeoutException;
-import java.nio.ByteBuffer;
 import java.nio.channels.ClosedChannelException;
 import java.nio.channels.ServerSocketChannel;
 import java.nio.channels.SocketChannel;
@@ -37,7 +36,6 @@ import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
 import javax.net.ssl.SSLContext;
-import javax.net.ssl.SSLEngine;
 import javax.net.ssl.SSLException;
 import javax.net.ssl.SSLSession;
 import javax.net.ssl.SSLSocket;
@@ -182,24 +180,10 @@ final class PeerSockets {
         }
     }
 
-    /**
-     * Answers a handshake in memory up to the point where this member shows its certificate. Without a key every peer
-     * would refuse it, and only the log would tell.
-     */
+    /** Without a key every peer would refuse this member, and only the log would tell. */
     private static void requireKey(SSLContext tls) throws SSLException {
         try {
-            SSLEngine asking = tls.createSSLEngine();
-            asking.setUseClientMode(true);
-            SSLEngine answering = tls.createSSLEngine();
-            answering.setUseClientMode(false);
-            ByteBuffer packet = ByteBuffer.allocate(asking.getSession().getPacketBufferSize());
-            ByteBuffer nothing = ByteBuffer.allocate(0);
-            asking.wrap(nothing, packet);
-            answering.unwrap(packet.flip(), nothing);
-            for (Runnable task = answering.getDelegatedTask(); task != null; task = answering.getDelegatedTask()) {
-                task.run();
-            }
-            answering.wrap(nothing, packet.clear());
+            OwnCertificate.answerHandshake(tls);
         } catch (SSLException | RuntimeException e) {
             throw new SSLException("the SSLContext has no key with which this member could identify itself ("
                     + e.getMessage() + "); init it with the key managers of a key store that has one");

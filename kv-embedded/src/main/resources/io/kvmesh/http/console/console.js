@@ -53,6 +53,7 @@ async function ask(path) {
 // ---- Health
 
 const STATUSES = {ok: ['good', '✓ Healthy'], degraded: ['warn', '▲ Degraded'], read_only: ['bad', '✕ Read-only'], closed: ['bad', '✕ Closed']};
+const UNAVAILABLE = ['bad', '✕ Unavailable'];
 let shownHealth = '';
 
 // Only when it has changed: a screen reader says each change aloud.
@@ -272,7 +273,8 @@ async function look() {
     const [status, history] = await Promise.all([ask('admin/status'), ask('admin/history')]);
     byId('cluster').textContent = status.cluster;
     byId('self').textContent = 'seen by member ' + status.member;
-    showHealth(STATUSES[status.health.status], status.health.problems, status.health.alerts);
+    const badge = status.health.available === false ? UNAVAILABLE : STATUSES[status.health.status];
+    showHealth(badge, status.health.problems, status.health.alerts);
     showRing(status);
     showHotKeys(status.hot_keys);
     charts.forEach(show => show(history.points));

@@ -25,11 +25,17 @@ public final class Certificates {
         return selfSigned(directory, name, () -> {});
     }
 
+    /** As {@link #selfSigned}, with a certificate that expires in so many days; negative if it has expired. */
+    public static SSLContext expiringIn(Path directory, String name, int days) throws Exception {
+        makeKeys(directory.resolve(name + ".p12"), name, "-100d", 100 + days);
+        return selfSigned(directory, name);
+    }
+
     /** @param onDialled what a dialling member does before it looks at the certificate of the other side */
     static SSLContext selfSigned(Path directory, String name, Runnable onDialled) throws Exception {
         Path file = directory.resolve(name + ".p12");
         if (!Files.exists(file)) {
-            makeKeys(file, name);
+            makeKeys(file, name, "+0d", 3650);
         }
         KeyStore keys = KeyStore.getInstance("PKCS12");
         try (InputStream in = Files.newInputStream(file)) {
@@ -43,7 +49,7 @@ public final class Certificates {
         return context;
     }
 
-    private static void makeKeys(Path file, String name) throws Exception {
+    private static void makeKeys(Path file, String name, String start, int days) throws Exception {
         Process keytool = new ProcessBuilder(
                         Path.of(System.getProperty("java.home"), "bin", "keytool")
                                 .toString(),
@@ -55,7 +61,9 @@ public final class Certificates {
                         "-dname",
                         "CN=" + name,
                         "-validity",
-                        "3650",
+                        Integer.toString(days),
+                        "-startdate",
+                        start,
                         "-storetype",
                         "PKCS12",
                         "-keystore",

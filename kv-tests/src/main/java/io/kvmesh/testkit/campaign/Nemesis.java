@@ -1,6 +1,5 @@
 package io.kvmesh.testkit.campaign;
 
-import io.kvmesh.api.Health;
 import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.MemberStanding;
@@ -396,7 +395,11 @@ final class Nemesis {
     }
 
     private static boolean isReadOnly(SimMember member) {
-        return member.isOpen() && !member.isPaused() && member.store().health().status() == Health.Status.READ_ONLY;
+        // The status READ_ONLY is also that of a member with a good disk that reaches too few replicas.
+        return member.isOpen()
+                && !member.isPaused()
+                && member.store().health().problems().stream()
+                        .anyMatch(problem -> problem.startsWith("writes are refused"));
     }
 
     private void start(SimMember member) {
