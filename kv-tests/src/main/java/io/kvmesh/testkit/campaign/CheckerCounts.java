@@ -36,7 +36,8 @@ final class CheckerCounts {
                                 MissedWrites.CHECKER,
                                 NoCallIsUnknownOrStarved.CHECKER,
                                 Repairs.CHECKER,
-                                Shifts.CHECKER))
+                                Shifts.CHECKER,
+                                PlannedStops.CHECKER))
                 .flatMap(List::stream)
                 .forEach(checker -> counts.put(checker, new Count(0, 0, 0)));
     }

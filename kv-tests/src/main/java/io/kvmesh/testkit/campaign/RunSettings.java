@@ -86,6 +86,9 @@ record RunSettings(
         if (scenario.equals(Scenario.PAIR)) {
             return drawn.withShifts(random);
         }
+        if (scenario.equals(Scenario.STOPS)) {
+            return drawn.withPlannedStops(random);
+        }
         if (scenario.equals(Scenario.LEASES)) {
             return drawn.withHotKeys(random);
         }
@@ -153,6 +156,36 @@ record RunSettings(
                 Duration.ofHours(1),
                 slowness,
                 new Upkeep(random.chance(0.5), Duration.ZERO, upkeep.streamBytesPerSecond()));
+    }
+
+    /** Two to five members, which stream so slowly that a join or leave takes seconds. */
+    private RunSettings withPlannedStops(RandomSource random) {
+        return new RunSettings(
+                random.chance(0.3) ? 3 : 2 + random.nextInt(4),
+                3,
+                1 << random.nextInt(4),
+                vnodes,
+                Math.max(memtableBytes, MEMTABLE_BYTES_REPAIRED_MAX),
+                logSegmentBytes,
+                blockBytes,
+                blockCacheBytes,
+                Math.min(valueBytesMax, VALUE_BYTES_REPAIRED_MAX),
+                durability,
+                syncInterval,
+                Duration.ofSeconds(2),
+                gossipInterval,
+                List.of(ConsistencyLevel.QUORUM),
+                keys,
+                callers,
+                thinkTime,
+                readShare,
+                deleteShare,
+                Duration.ZERO,
+                Duration.ofNanos(SYNC_NANOS_MIN),
+                compaction,
+                Duration.ofHours(1),
+                slowness,
+                new Upkeep(true, Duration.ZERO, 1_024L << random.nextInt(4)));
     }
 
     /** Two keys that are read many times between two writes, also by members that are no replicas. */

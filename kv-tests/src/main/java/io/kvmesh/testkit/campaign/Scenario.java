@@ -111,6 +111,9 @@ record Scenario(
     static final Scenario PAIR =
             of("pair", "one to three members, or two and a witness: closes, crashes, cuts, restarts");
 
+    /** Its faults are those of {@link PlannedStops}, and of no plan. */
+    static final Scenario STOPS = of("stops", "members are closed during joins, leaves and partial network partitions");
+
     static final Scenario LEASES = of(
             "leases",
             "hot keys are read under leases, among cuts, pauses, restarts, wrong clocks and moves",
@@ -122,7 +125,10 @@ record Scenario(
     private static final List<Scenario> WITHOUT_REPAIRS =
             List.of(CALM, NETWORK, PROCESSES, POWER, VOTES, DISKS, LOSSES, CLOCKS, EVERYTHING, TABLES, MEMBERS);
     private static final List<Scenario> ALL = Stream.of(
-                    WITHOUT_REPAIRS, List.of(REPAIR, ERRANDS, PAIR, LEASES), RACES, List.of(ATOMIC_CLOCKS, CONTENTION))
+                    WITHOUT_REPAIRS,
+                    List.of(REPAIR, ERRANDS, PAIR, STOPS, LEASES),
+                    RACES,
+                    List.of(ATOMIC_CLOCKS, CONTENTION))
             .flatMap(List::stream)
             .toList();
     private static final double LEASES_SHARE = 0.1;
@@ -131,6 +137,7 @@ record Scenario(
     private static final double ATOMIC_CLOCKS_SHARE = 0.03;
     private static final double ERRANDS_SHARE = 0.04;
     private static final double PAIR_SHARE = 0.08;
+    private static final double STOPS_SHARE = 0.04;
     private static final double REPAIRS_SHARE = 0.1;
 
     private static Scenario of(String name, String description, Group... groups) {
@@ -163,7 +170,7 @@ record Scenario(
 
     /** Whether all its faults are those of a {@link FaultPlan}. */
     boolean followsPlan() {
-        return !equals(ERRANDS) && !equals(PAIR);
+        return !equals(ERRANDS) && !equals(PAIR) && !equals(STOPS);
     }
 
     /**
@@ -180,9 +187,10 @@ record Scenario(
     /** The one of a seed for which none is given. */
     static Scenario draw(RandomSource random) {
         Scenario common = drawCommon(random);
-        return random.chance(CONTENTION_SHARE)
-                ? CONTENTION
-                : random.chance(ATOMIC_CLOCKS_SHARE) ? ATOMIC_CLOCKS : common;
+        if (random.chance(CONTENTION_SHARE)) {
+            return CONTENTION;
+        }
+        return random.chance(ATOMIC_CLOCKS_SHARE) ? ATOMIC_CLOCKS : random.chance(STOPS_SHARE) ? STOPS : common;
     }
 
     private static Scenario drawCommon(RandomSource random) {

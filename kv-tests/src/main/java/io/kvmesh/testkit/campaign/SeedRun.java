@@ -230,6 +230,10 @@ final class SeedRun {
             Errands errands = new Errands(cluster, settings, avoided, faults.injected(), random.split());
             violations.addAll(errands.run(load.history()));
             Errands.CHECKERS.forEach(checker -> add(checker, Judgement.ofRun(List.of())));
+        } else if (scenario.equals(Scenario.STOPS)) {
+            add(
+                    PlannedStops.CHECKER,
+                    Judgement.ofRun(new PlannedStops(cluster, settings, avoided, random.split()).run()));
         } else if (crew != null) {
             add(Shifts.CHECKER, Judgement.ofRun(new Shifts(cluster, crew, faults.losses(), random.split()).run()));
         } else {
