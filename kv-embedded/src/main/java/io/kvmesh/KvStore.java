@@ -165,11 +165,11 @@ public final class KvStore implements AutoCloseable {
 
     /**
      * Removes a map from all members: its values, its types and its times. Members that are away obey when they come
-     * back. Space comes back when tables are merged.
+     * back. Memory and disk space are freed within seconds.
      *
-     * <p>Whoever has the map open gets an {@link IllegalStateException} from then on, on other members within ten
-     * seconds; what is written there until then is lost. The name can be used again at once, with other types as well,
-     * and begins with an empty map.
+     * <p>Handles of the map throw an {@link IllegalStateException} from then on. On a member that could not be reached,
+     * calls at a majority level throw a {@link io.kvmesh.api.MapSpecMismatchException} until that member has learned of
+     * the drop. The name can be used again at once, with other types as well, and begins with an empty map.
      *
      * @return whether there was such a map
      * @throws IllegalArgumentException for a system map, such as {@code kv.locks}

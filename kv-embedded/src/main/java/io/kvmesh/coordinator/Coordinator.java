@@ -16,6 +16,7 @@ import io.kvmesh.model.KeyOrder;
 import io.kvmesh.model.KeySpan;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.MapId;
+import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
 import io.kvmesh.protocol.Request;
@@ -29,19 +30,27 @@ import io.kvmesh.replica.WriteKind;
 import io.kvmesh.runtime.Signal;
 import io.kvmesh.storage.Clearings;
 import java.time.Instant;
+import java.util.Collection;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.function.IntFunction;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** Starts operations on single keys, and scans. Safe for any thread. */
 public final class Coordinator implements Settler {
     /** How many keys {@link #readAll} takes at once. */
     public static final int KEYS_READ_MAX = ManyKeys.KEYS_MAX;
+
+    private static final Logger LOG = LoggerFactory.getLogger(Coordinator.class);
 
     /** A read of many keys sends one request to a replica, and then reads doubtful keys singly, many at once. */
     private static final int READ_ALL_SLOTS_MAX = 16;
@@ -482,6 +491,53 @@ public final class Coordinator implements Settler {
                     : Step.write(Clearings.value(until), null);
         };
         return change(Clearings.MAP, key, level, clearing, Where.INLINE, deadlineNanos);
+    }
+
+    /**
+     * Makes replicas refuse a map for ever, and delete its cells. One drop record goes to each set of replicas, so every
+     * quorum for a key of the map has a member that refuses it. Waits for the replicas.
+     */
+    public void drop(MapDescriptor map) {
+        context.engine().createMap(Clearings.MAP);
+        ClusterView view = context.view().get();
+        Map<List<List<NodeId>>, Integer> partitions = new LinkedHashMap<>();
+        for (int partition = 0; partition < view.ring().partitions(); partition++) {
+            partitions.putIfAbsent(view.replicasByRing(partition), partition);
+        }
+        try {
+            // All replicas if they are alive, since a write below a majority may reach only one of them.
+            writeDropRecords(
+                    map,
+                    partitions.values(),
+                    partition -> context.plans()
+                                    .ofWrite(view, partition, ConsistencyLevel.ALL)
+                                    .isPossible()
+                            ? ConsistencyLevel.ALL
+                            : ConsistencyLevel.EACH_QUORUM);
+        } catch (KvException e) {
+            LOG.debug("Not all replicas have taken the drop of map '{}'; a majority must", map.name(), e);
+            writeDropRecords(map, partitions.values(), partition -> ConsistencyLevel.EACH_QUORUM);
+        }
+        if (view.ring().members().stream().anyMatch(this::ignoresDropRecords)) {
+            clear(map, ConsistencyLevel.EACH_QUORUM);
+        }
+    }
+
+    private void writeDropRecords(
+            MapDescriptor map, Collection<Integer> partitions, IntFunction<ConsistencyLevel> levels) {
+        BulkCalls.Writes writes = bulk.writes();
+        for (int partition : partitions) {
+            Key key = Clearings.dropKey(map.id(), partition);
+            Step<Void> record = Step.write(new byte[0], null);
+            ConsistencyLevel level = levels.apply(partition);
+            writes.add(0, () -> write(Clearings.MAP, key, record, level, Quorum.STRICT, false, deadlineFromNow()));
+        }
+        writes.finish();
+    }
+
+    /** A member of wire protocol 5 frees the space of a map only when its partitions are cleared. */
+    private boolean ignoresDropRecords(NodeId member) {
+        return context.messenger().hasSession(member) && !context.knowsTables(member);
     }
 
     @Override

@@ -170,6 +170,10 @@ final class HintDispatcher implements HintReplay.Replays {
     @Override
     public void handOn(HintReplay replay, Hint hint, NodeId heir) {
         Consumer<Outcome> listener = sending(replay, hint);
+        if (engine.droppedMaps().contains(hint.map())) {
+            listener.accept(Outcome.DELIVERED);
+            return;
+        }
         MapDescriptor map = engine.map(hint.map());
         if (map == null) {
             // Nobody can be told of its map from here, so it would only keep this member from going.
@@ -230,6 +234,11 @@ final class HintDispatcher implements HintReplay.Replays {
 
     /** Sends a hint, and tells once what became of it. Safe for any thread. */
     void deliver(Hint hint, List<NodeId> recipients, RingEpoch epoch, Consumer<Outcome> listener) {
+        if (engine.droppedMaps().contains(hint.map())) {
+            // The target would refuse the hint until it expires.
+            listener.accept(Outcome.DELIVERED);
+            return;
+        }
         MapDescriptor map = engine.map(hint.map());
         if (map == null) {
             LOG.debug("A hint for {} is of map {}, which is not known here any more", hint.target(), hint.map());

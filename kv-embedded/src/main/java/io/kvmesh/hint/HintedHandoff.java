@@ -259,6 +259,9 @@ public final class HintedHandoff {
      */
     private void onHandoff(InboundRequest request, ByteReader payload) {
         HintRequest asked = HintMessages.readRequest(payload);
+        if (Replies.refusesDropped(engine, request, asked.map())) {
+            return;
+        }
         MapDescriptor known = engine.map(asked.map());
         long stampMicros = asked.cell().version().timestampMicros();
         if (hasLeft()) {

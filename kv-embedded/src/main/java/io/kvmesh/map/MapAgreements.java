@@ -12,6 +12,7 @@ import io.kvmesh.codec.ValueCodec;
 import io.kvmesh.coordinator.Step;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.MapId;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.Map;
@@ -20,6 +21,7 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -29,7 +31,8 @@ import org.slf4j.LoggerFactory;
  * What all members have agreed on about maps, by their names. Immutable, safe for any thread.
  *
  * <p>A map that was dropped and is opened again has another identity, so nothing that was kept of the old one can come
- * into the new one.
+ * into the new one. An identity that this member knows to be dropped stays so whatever the stored agreement says: the
+ * local copy may be stale, and replicas refuse that identity.
  */
 public final class MapAgreements {
     /** The map of the system that has them. */
@@ -39,8 +42,11 @@ public final class MapAgreements {
 
     private final Supplier<DistributedKvMap<String, byte[]>> agreements;
 
+    private final Predicate<MapId> isDropped;
+
     /** @param agreements opens {@link #NAME}, which may need the disk */
-    public MapAgreements(Supplier<DistributedKvMap<String, byte[]>> agreements) {
+    public MapAgreements(Supplier<DistributedKvMap<String, byte[]>> agreements, Predicate<MapId> isDropped) {
+        this.isDropped = isDropped;
         this.agreements = agreements;
     }
 
@@ -76,6 +82,20 @@ public final class MapAgreements {
         /** A map that was never dropped, and whose values have no end. */
         public static Agreement first(String keyCodec, String valueCodec) {
             return new Agreement(1, false, keyCodec, valueCodec, TypeSignature.UNKNOWN, Cell.NEVER, Cell.NEVER, false);
+        }
+
+        /** Whether a stored map of this name is one that was dropped. */
+        public boolean hasEnded(MapDescriptor stored) {
+            return stored.life() <= livesEnded();
+        }
+
+        private int livesEnded() {
+            return dropped ? life : life - 1;
+        }
+
+        private Agreement droppedAt(int lastLife) {
+            return new Agreement(
+                    lastLife, true, keyCodec, valueCodec, TypeSignature.UNKNOWN, Cell.NEVER, Cell.NEVER, false);
         }
 
         private byte[] bytes() {
@@ -178,7 +198,7 @@ public final class MapAgreements {
         try {
             DistributedKvMap<String, byte[]> all = agreements.get();
             return Objects.requireNonNull(all.change(spec.name(), bytes -> {
-                Agreement next = next(spec, keyCodec, values, present(bytes, known));
+                Agreement next = next(spec, keyCodec, values, present(spec.name(), bytes, known));
                 return next.equals(Agreement.of(bytes)) ? Step.keep(next) : all.write(next.bytes(), next);
             }));
         } catch (MapSpecMismatchException e) {
@@ -191,7 +211,7 @@ public final class MapAgreements {
 
     /** What {@link #agree} would say if all others knew what this member knows. */
     public Agreement assume(MapSpec<?, ?> spec, String keyCodec, ValueCodec<?> values, @Nullable MapDescriptor known) {
-        return next(spec, keyCodec, values, present(stored(spec.name()), known));
+        return next(spec, keyCodec, values, present(spec.name(), stored(spec.name()), known));
     }
 
     private byte @Nullable [] stored(String name) {
@@ -203,10 +223,16 @@ public final class MapAgreements {
         }
     }
 
-    private static @Nullable Agreement present(byte @Nullable [] bytes, @Nullable MapDescriptor known) {
-        return bytes == null && known != null
+    private @Nullable Agreement present(String name, byte @Nullable [] bytes, @Nullable MapDescriptor known) {
+        Agreement present = bytes == null && known != null
                 ? Agreement.first(known.keyCodec(), known.valueCodec())
                 : Agreement.of(bytes);
+        Agreement last = present == null ? Agreement.first("", "") : present;
+        int ended = last.livesEnded();
+        while (isDropped.test(last.droppedAt(ended + 1).descriptor(name).id())) {
+            ended++;
+        }
+        return ended == last.livesEnded() ? present : last.droppedAt(ended);
     }
 
     private static Agreement next(
@@ -250,20 +276,10 @@ public final class MapAgreements {
     public @Nullable Agreement drop(String name, @Nullable MapDescriptor known) {
         DistributedKvMap<String, byte[]> all = agreements.get();
         return all.change(name, bytes -> {
-            Agreement present = present(bytes, known);
-            if (present == null) {
-                return Step.keep(null);
-            }
-            Agreement dropped = new Agreement(
-                    present.life,
-                    true,
-                    present.keyCodec,
-                    present.valueCodec,
-                    TypeSignature.UNKNOWN,
-                    Cell.NEVER,
-                    Cell.NEVER,
-                    false);
-            return all.write(dropped.bytes(), present);
+            Agreement present = present(name, bytes, known);
+            return present == null
+                    ? Step.keep(null)
+                    : all.write(present.droppedAt(present.life).bytes(), present);
         });
     }
 
@@ -277,9 +293,9 @@ public final class MapAgreements {
         tell(
                 name,
                 all.get(name)
-                        .thenCompose(bytes -> bytes != null && Arrays.equals(bytes, joined(bytes, own))
+                        .thenCompose(bytes -> bytes != null && Arrays.equals(bytes, joined(name, bytes, own))
                                 ? CompletableFuture.completedFuture(bytes)
-                                : all.compute(name, (same, present) -> joined(present, own))),
+                                : all.compute(name, (same, present) -> joined(name, present, own))),
                 listener);
     }
 
@@ -290,21 +306,29 @@ public final class MapAgreements {
      */
     public void agreeLater(MapSpec<?, ?> spec, Agreement own, Consumer<Agreement> listener) {
         CompletableFuture<byte[]> agreed = agreements.get().async().compute(spec.name(), (name, bytes) -> {
-            Agreement present = Agreement.of(bytes);
-            if (present == null) {
+            Agreement present = present(name, bytes, null);
+            if (present == null || isNextLife(own, present)) {
                 return own.bytes();
             }
-            return present.isSameMap(own)
-                    ? present.orValueTypeOf(own).with(spec).bytes()
-                    : bytes;
+            return (present.isSameMap(own) ? present.orValueTypeOf(own).with(spec) : present).bytes();
         });
         tell(spec.name(), agreed, listener);
     }
 
+    /** Whether this member created a dropped map again without asking a majority. Its writes must stay. */
+    private static boolean isNextLife(Agreement own, Agreement present) {
+        return present.dropped && own.life > present.life;
+    }
+
+    /** Tells what is agreed on about a map that is not open here, if anything is and a majority answers. */
+    public void lookUp(String name, Consumer<Agreement> listener) {
+        tell(name, agreements.get().async().get(name), listener);
+    }
+
     /** A map that was declared atomic while no majority answered stays so. */
-    private static byte[] joined(byte @Nullable [] bytes, Agreement own) {
-        Agreement present = Agreement.of(bytes);
-        if (present == null) {
+    private byte[] joined(String name, byte @Nullable [] bytes, Agreement own) {
+        Agreement present = present(name, bytes, null);
+        if (present == null || isNextLife(own, present)) {
             return own.bytes();
         }
         boolean atomic = present.atomic || (own.atomic && present.isSameMap(own));
@@ -320,9 +344,13 @@ public final class MapAgreements {
                 .bytes();
     }
 
-    private static void tell(String name, CompletableFuture<byte[]> agreed, Consumer<Agreement> listener) {
-        CompletableFuture<Void> told =
-                agreed.thenAccept(bytes -> listener.accept(Objects.requireNonNull(Agreement.of(bytes))));
+    private static void tell(String name, CompletableFuture<byte @Nullable []> agreed, Consumer<Agreement> listener) {
+        CompletableFuture<Void> told = agreed.thenAccept(bytes -> {
+            Agreement agreement = Agreement.of(bytes);
+            if (agreement != null) {
+                listener.accept(agreement);
+            }
+        });
         told.exceptionally(failure -> {
             LOG.debug("What was agreed on about map '{}' is asked for again later", name, failure);
             return null;
@@ -344,14 +372,14 @@ public final class MapAgreements {
                 throw e;
             }
         }
-        Agreement present = present(bytes, known);
+        Agreement present = present(name, bytes, known);
         return present == null || present.dropped() ? null : present;
     }
 
     /** All of them, by name. */
     public Map<String, Agreement> all() {
         Map<String, Agreement> all = new TreeMap<>();
-        agreements.get().forEach((name, bytes) -> all.put(name, Objects.requireNonNull(Agreement.of(bytes))));
+        agreements.get().forEach((name, bytes) -> all.put(name, Objects.requireNonNull(present(name, bytes, null))));
         return all;
     }
 }

@@ -30,6 +30,12 @@ public record MapDescriptor(MapId id, String name, String keyCodec, String value
         return mark < 0 ? name : name.substring(0, mark);
     }
 
+    /** Which map of its {@link #givenName} this is, from 1. */
+    public int life() {
+        int mark = name.indexOf(LIFE_MARK);
+        return mark < 0 ? 1 : Integer.parseInt(name, mark + 1, name.length(), 10);
+    }
+
     /** Where its entries go when its ring gives way to one that has other types under its name. */
     public MapDescriptor setAside() {
         String given = givenName();

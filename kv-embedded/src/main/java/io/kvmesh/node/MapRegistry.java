@@ -14,9 +14,7 @@ import io.kvmesh.codec.Codecs;
 import io.kvmesh.codec.KeyCodec;
 import io.kvmesh.codec.ValueCodec;
 import io.kvmesh.coordinator.Coordinator;
-import io.kvmesh.coordinator.Coordinator.Quorum;
 import io.kvmesh.map.DistributedKvMap;
-import io.kvmesh.map.Levels;
 import io.kvmesh.map.MapAgreements;
 import io.kvmesh.map.MapAgreements.Agreement;
 import io.kvmesh.map.MapState;
@@ -35,16 +33,18 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.function.BooleanSupplier;
-import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The maps that were opened on this member, by name. Guarded by its own monitor. */
+/**
+ * The maps that are open on this member, by name. Safe for any thread: its monitor admits one opening at a time. The
+ * engine reports dropped maps under its append lock, so that path does without the monitor.
+ */
 final class MapRegistry {
     /** How many maps one store may have open. */
     static final int MAPS_MAX = 1_024;
@@ -53,6 +53,9 @@ final class MapRegistry {
 
     /** What the store itself keeps of a key or value is below this, however small the limits for users are. */
     private static final int OWN_BYTES = 4_096;
+
+    /** How many maps that are stored here, and not open, one {@link #refresh} asks about. */
+    private static final int LOOK_UPS_MAX = 16;
 
     /** Maps that users do not see. */
     private static final Set<String> OWN = Set.of(MapAgreements.NAME, Clearings.MAP.name());
@@ -67,13 +70,20 @@ final class MapRegistry {
     private final Partitioner partitioner;
     private final BooleanSupplier closed;
     private final MapAgreements agreements;
-    private final TreeMap<String, MapState<?, ?>> maps = new TreeMap<>();
-    /** The last view of each, whose levels tools use. Read without the monitor. */
+    private final Map<String, MapState<?, ?>> maps = new ConcurrentSkipListMap<>();
+
+    /** What tools use: each setting as the latest opening that named it has asked for. */
     private final Map<String, Viewed> views = new ConcurrentHashMap<>();
 
-    private record Viewed(MapState<?, ?> state, PlainMap<?, ?> plain) {}
+    private record Viewed(MapState<?, ?> state, ViewSettings settings) {}
 
-    /** Those of them that {@link #ownState} opened. */
+    /** Open maps that a replica has refused. Their next opening asks a majority again. */
+    private final Set<String> refused = ConcurrentHashMap.newKeySet();
+
+    /** Where the next {@link #refresh} goes on among the maps that are not open. Confined to its job. */
+    private int nextLookUp;
+
+    /** The maps that {@link #ownState} opened. */
     private final TreeSet<String> ownOpen = new TreeSet<>();
 
     /** @throws io.kvmesh.api.CodecException if a registered type cannot be stored */
@@ -95,8 +105,10 @@ final class MapRegistry {
         this.clock = clock;
         this.partitioner = partitioner;
         this.closed = closed;
-        this.agreements = new MapAgreements(() -> openOwn(MapSpec.of(MapAgreements.NAME, String.class, byte[].class)
-                .withConsistency(ConsistencyLevel.QUORUM, ConsistencyLevel.QUORUM)));
+        this.agreements = new MapAgreements(
+                () -> openOwn(MapSpec.of(MapAgreements.NAME, String.class, byte[].class)
+                        .withConsistency(ConsistencyLevel.QUORUM, ConsistencyLevel.QUORUM)),
+                engine.droppedMaps()::contains);
     }
 
     /** Waits for other members if the map is not open yet, unless that would keep others waiting. */
@@ -106,7 +118,7 @@ final class MapRegistry {
             return openReadOnly(system, system.specToRead(spec));
         }
         requireNotOwn(spec.name());
-        MapState<K, V> state = known(spec);
+        MapState<K, V> state = refused.remove(spec.name()) ? null : known(spec);
         if (state == null || !state.agreement().holdsFor(spec)) {
             Types<K, V> types = typesOf(spec);
             MapDescriptor stored = engine.map(MapId.ofName(spec.name()));
@@ -159,25 +171,36 @@ final class MapRegistry {
     }
 
     private <K, V> DistributedKvMap<K, V> view(MapSpec<K, V> spec, MapState<K, V> state) {
-        boolean atomic = state.agreement().atomic();
-        UnaryOperator<ConsistencyLevel> allowed =
-                level -> atomic && !level.isMajority() ? ConsistencyLevel.LOCAL_QUORUM : level;
-        ConsistencyLevel read = spec.readConsistency().orElse(allowed.apply(config.readConsistency()));
-        ConsistencyLevel write = spec.writeConsistency().orElse(allowed.apply(config.writeConsistency()));
-        boolean sloppy = spec.sloppyQuorum().orElse(config.sloppyQuorum() && !atomic);
-        DistributedKvMap<K, V> view = new DistributedKvMap<>(
-                state,
-                new Levels(
-                        read,
-                        write,
-                        spec.conditionalConsistency(),
-                        sloppy ? Quorum.SLOPPY : Quorum.STRICT,
-                        Levels.AS_THE_MAP_SAYS,
-                        spec.staleness().toNanos()));
+        ViewSettings asked = ViewSettings.of(spec);
         if (config.http().isPresent() && !isReserved(spec.name())) {
-            views.put(spec.name(), new Viewed(state, view.plain(codecs.plain())));
+            views.compute(
+                    spec.name(),
+                    (name, before) -> new Viewed(
+                            state,
+                            before != null && before.state.id().equals(state.id())
+                                    ? asked.over(before.settings)
+                                    : asked));
         }
-        return view;
+        return view(asked, state);
+    }
+
+    private <K, V> DistributedKvMap<K, V> view(ViewSettings settings, MapState<K, V> state) {
+        return new DistributedKvMap<>(
+                state, settings.levels(config, state.agreement().atomic()));
+    }
+
+    /** The view for tools of a map that is open here. Null if there is none. */
+    private @Nullable PlainMap<?, ?> viewed(String name) {
+        Viewed viewed = views.get(name);
+        return viewed == null || viewed.state.isEnded()
+                ? null
+                : view(viewed.settings, viewed.state).plain(codecs.plain());
+    }
+
+    /** The view for tools of a map that was just opened, with what the application has asked for. */
+    private PlainMap<?, ?> plainOf(DistributedKvMap<?, ?> opened) {
+        PlainMap<?, ?> viewed = viewed(opened.name());
+        return viewed != null ? viewed : opened.plain(codecs.plain());
     }
 
     /**
@@ -194,8 +217,8 @@ final class MapRegistry {
                     : null;
         }
         requireNotOwn(name);
-        Viewed viewed = views.get(name);
-        return viewed == null || viewed.state.isEnded() ? openPlain(name) : viewed.plain;
+        PlainMap<?, ?> viewed = viewed(name);
+        return viewed != null ? viewed : openPlain(name);
     }
 
     /** Whether this member has the map, which is created on its first use. */
@@ -219,16 +242,15 @@ final class MapRegistry {
         return openAs(MapSpec.of(name, keyType, valueType), agreement);
     }
 
-    private <K, V> PlainMap<K, V> openAs(MapSpec<K, V> spec, Agreement agreement) {
-        return view(spec, take(spec, typesOf(spec), agreement, 0)).plain(codecs.plain());
+    private <K, V> PlainMap<?, ?> openAs(MapSpec<K, V> spec, Agreement agreement) {
+        return plainOf(view(spec, take(spec, typesOf(spec), agreement, 0)));
     }
 
-    /** Opens or creates a map by the names of its types. */
+    /** Opens or creates a map by the names of its types. Changes no setting of a map that exists. */
     PlainMap<?, ?> createPlain(String name, String keyType, String valueType) {
         requireNotOwn(name);
         try {
-            return open(MapSpec.of(name, typeNamed(keyType), typeNamed(valueType)))
-                    .plain(codecs.plain());
+            return plainOf(open(MapSpec.of(name, typeNamed(keyType), typeNamed(valueType))));
         } catch (CodecException e) {
             throw new IllegalArgumentException(e.getMessage(), e);
         }
@@ -255,16 +277,46 @@ final class MapRegistry {
         if (before == null) {
             return false;
         }
-        MapState<?, ?> open;
-        synchronized (this) {
-            open = maps.remove(name);
-            views.remove(name);
-        }
-        if (open != null) {
-            open.end("was dropped; open it again");
-        }
-        coordinator.clear(before.descriptor(name), ConsistencyLevel.EACH_QUORUM);
+        MapDescriptor dropped = before.descriptor(name);
+        release(dropped);
+        coordinator.drop(dropped);
         return !before.dropped();
+    }
+
+    private void release(MapDescriptor dropped) {
+        engine.droppedMaps().add(dropped.id());
+        coordinator.forgetReads();
+    }
+
+    /** Ends the handles of a dropped map, and frees its slot. Takes no lock. */
+    void onDropped(MapDescriptor dropped) {
+        MapState<?, ?> open = maps.get(dropped.givenName());
+        if (open != null && open.id().equals(dropped.id())) {
+            open.end("was dropped; open it again");
+            forget(open);
+        }
+    }
+
+    /** A replica has refused a map. Takes no lock. */
+    void onRefused(MapDescriptor map) {
+        MapState<?, ?> open = maps.get(map.givenName());
+        if (open != null && open.id().equals(map.id())) {
+            refused.add(map.givenName());
+        }
+    }
+
+    private void forgetEnded() {
+        maps.values().stream().filter(MapState::isEnded).forEach(this::forget);
+        // An opening may have added its view after the map was dropped.
+        views.values().removeIf(viewed -> viewed.state.isEnded());
+    }
+
+    private void forget(MapState<?, ?> ended) {
+        String name = ended.spec().name();
+        if (maps.remove(name, ended)) {
+            views.computeIfPresent(name, (same, viewed) -> viewed.state.isEnded() ? null : viewed);
+            refused.remove(name);
+        }
     }
 
     /** All maps of users that were not dropped; if no majority can be asked, those that this member stores. */
@@ -288,8 +340,9 @@ final class MapRegistry {
         return List.copyOf(names);
     }
 
-    /** Learns what others have agreed on about the maps that are open here. Waits for nobody. */
+    /** Learns what others have agreed on about the open maps, and about some of the other stored ones. Does not wait. */
     void refresh() {
+        forgetEnded();
         List<MapState<?, ?>> open;
         Set<String> fixed;
         synchronized (this) {
@@ -302,6 +355,39 @@ final class MapRegistry {
                 agreements.now(name, map.agreement(), map::adopt);
             }
         }
+        List<MapDescriptor> unopened = unopened();
+        for (int i = 0; i < Math.min(LOOK_UPS_MAX, unopened.size()); i++) {
+            nextLookUp = (nextLookUp + 1) % unopened.size();
+            releaseIfDropped(unopened.get(nextLookUp));
+        }
+    }
+
+    /** Releases the stored maps that were dropped without a drop record, as earlier releases did. Does not wait. */
+    void releaseAllDropped() {
+        unopened().forEach(this::releaseIfDropped);
+    }
+
+    /** The maps of users that are stored here and not open. None if no agreement is stored, so that none is created. */
+    private List<MapDescriptor> unopened() {
+        if (engine.map(MapId.ofName(MapAgreements.NAME)) == null) {
+            return List.of();
+        }
+        return engine.maps().stream()
+                .filter(stored -> {
+                    MapState<?, ?> open = maps.get(stored.givenName());
+                    return !isReserved(stored.name())
+                            && (open == null || !open.id().equals(stored.id()));
+                })
+                .toList();
+    }
+
+    /** A member lacks the drop record if it was away for long, or the drop failed half-way. */
+    private void releaseIfDropped(MapDescriptor stored) {
+        agreements.lookUp(stored.givenName(), agreed -> {
+            if (agreed.hasEnded(stored)) {
+                release(stored);
+            }
+        });
     }
 
     /** What is open here under a name must write no values of its types into a map that gets others. */
@@ -384,21 +470,34 @@ final class MapRegistry {
      */
     private synchronized <K, V> MapState<K, V> take(
             MapSpec<K, V> spec, Types<K, V> types, Agreement agreement, int bytes) {
+        MapDescriptor agreed = agreement.descriptor(spec.name());
+        MapState<?, ?> open = maps.get(spec.name());
+        if (open != null && agreement.hasEnded(open.descriptor())) {
+            open.adopt(agreement);
+        }
         MapState<K, V> known = known(spec);
         if (known != null) {
-            known.adopt(agreement);
+            // Another thread may have dropped the agreed map meanwhile, and opened the next one.
+            if (!known.agreement().hasEnded(agreed)) {
+                known.adopt(agreement);
+            }
             if (!known.isEnded()) {
                 return known;
             }
         }
+        forgetEnded();
         // Locks must work however many maps the application has.
         if (maps.size() >= MAPS_MAX && !isReserved(spec.name())) {
             throw new IllegalArgumentException(
                     "map '" + spec.name() + "' would be one more than the limit of " + MAPS_MAX + " open maps");
         }
-        engine.createMap(agreement.descriptor(spec.name()));
+        engine.createMap(agreed);
         MapState<K, V> state = newState(spec, types, agreement, bytes);
         maps.put(spec.name(), state);
+        // The engine's report may have come before the map was open.
+        if (engine.droppedMaps().contains(agreed.id())) {
+            onDropped(agreed);
+        }
         return state;
     }
 

@@ -30,6 +30,7 @@ import io.kvmesh.model.HybridClock;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
+import io.kvmesh.model.RingEpoch;
 import io.kvmesh.replica.CopyPermits;
 import io.kvmesh.replica.PeerCall.RingNews;
 import io.kvmesh.replica.Replica;
@@ -100,7 +101,7 @@ public final class Node implements AutoCloseable {
             mesh = new Mesh(config, environment, engine, replica, stamps, this::settle, this::requestPermit);
             messenger = mesh.messenger();
             view = mesh::view;
-            news = mesh.membership()::onOtherEpoch;
+            news = newsFor(mesh);
         } else {
             ClusterView alone =
                     ClusterView.alone(engine.nodeId(), partitioner, config.replicationFactor(), clock.wallMicros());
@@ -150,6 +151,27 @@ public final class Node implements AutoCloseable {
         MemberMetrics measured = new MemberMetrics(admin, view, mesh, coordinator, meters, clock);
         monitor = config.metrics() ? new Monitor(config, environment, measured, health::onAlerts) : null;
         figures = new MeshFigures(environment, view, mesh == null ? null : mesh.messenger(), this::ownFigures);
+    }
+
+    private RingNews newsFor(Mesh of) {
+        return new RingNews() {
+            @Override
+            public void onOtherEpoch(NodeId from, RingEpoch theirs) {
+                of.membership().onOtherEpoch(from, theirs);
+            }
+
+            @Override
+            public void onMapRefused(MapDescriptor map) {
+                maps.onRefused(map);
+            }
+        };
+    }
+
+    private void onDropped(MapDescriptor map) {
+        maps.onDropped(map);
+        if (mesh != null) {
+            mesh.repairHistory().forget(map.id());
+        }
     }
 
     private Locks newLocks(Locks.Members members) {
@@ -335,6 +357,7 @@ public final class Node implements AutoCloseable {
 
     private void start(KvConfig config, long startNanos) {
         engine.beforeOtherTypes(maps::onOtherTypes);
+        engine.droppedMaps().start(this::onDropped);
         if (mesh != null) {
             mesh.start(coordinator, health::ownProblems);
         }
@@ -376,6 +399,9 @@ public final class Node implements AutoCloseable {
     private long compact() {
         if (!closed.get()) {
             engine.compact();
+            if (mesh == null) {
+                maps.releaseAllDropped();
+            }
         }
         return COMPACTION_LOOK_NANOS;
     }

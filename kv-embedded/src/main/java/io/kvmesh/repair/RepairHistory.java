@@ -180,6 +180,11 @@ public final class RepairHistory {
                 : Optional.of(Instant.EPOCH.plus(beginMicros, ChronoUnit.MICROS));
     }
 
+    /** Frees the memory of a map that was dropped. */
+    public void forget(MapId map) {
+        begins.remove(map);
+    }
+
     /** The partition is not held any more, and one day it may be held anew: then it was never compared. */
     public void forget(int firstPartition, int lastPartition) {
         begins.forEach((map, times) -> {

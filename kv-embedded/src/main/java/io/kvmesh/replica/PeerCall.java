@@ -242,8 +242,13 @@ public final class PeerCall implements ReplyHandler {
         Refusal refusal = ReplicaMessages.readRefusal(payload);
         String text = payload.readString();
         RingNews news;
+        MapDescriptor asked;
         synchronized (this) {
             news = ringNews;
+            asked = map;
+        }
+        if (news != null && asked != null && refusal == Refusal.SPEC_MISMATCH) {
+            news.onMapRefused(asked);
         }
         if (news != null && refusal.isOfRing()) {
             news.onOtherEpoch(from, ReplicaMessages.readEpoch(payload));
@@ -356,5 +361,8 @@ public final class PeerCall implements ReplyHandler {
          * @param theirs what the replica knows: later, earlier, or of another ring
          */
         void onOtherEpoch(NodeId from, RingEpoch theirs);
+
+        /** A replica refused a request because it knows the map as dropped, or with other types. */
+        default void onMapRefused(MapDescriptor map) {}
     }
 }

@@ -76,7 +76,7 @@ public final class ReplicaService {
         KeyMessages.Received received =
                 KeyMessages.readRequest(verb, inbound.from().node(), head, payload);
         KeyRequest request = received.request();
-        if (Replies.isKnown(engine, inbound, head.of()) && isInTime(inbound, request)) {
+        if (Replies.isServed(engine, inbound, head.of()) && isInTime(inbound, request)) {
             keys.serve(
                     request,
                     received.form() == KeyMessages.Form.VERSION_6,

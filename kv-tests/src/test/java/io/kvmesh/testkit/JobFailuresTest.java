@@ -50,6 +50,7 @@ class JobFailuresTest {
             "merging tables",
             "noting that this member runs",
             "opening the hint store",
+            "releasing dropped maps",
             "repairing damaged tables",
             "replaying hints",
             "serving calls that wait for their turn",
@@ -198,6 +199,7 @@ class JobFailuresTest {
         cluster.member(1).store().lock("door", LIMIT).tryLock().orElseThrow().close();
         missWritesAndMergeTables();
         outrunAndFillADisk();
+        cluster.member(0).store().drop("noise");
         cluster.member(2).kill();
         cluster.runFor(GC_GRACE.multipliedBy(2));
         cluster.member(2).start();
