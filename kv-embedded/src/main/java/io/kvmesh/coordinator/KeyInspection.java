@@ -123,7 +123,7 @@ final class KeyInspection implements PeerCall.Asker {
                     replica.toString(),
                     member == null ? "" : member.address().toString(),
                     answered ? contentOf(cell) : Content.UNKNOWN,
-                    cell.map(known -> known.version().toString()),
+                    cell.map(known -> known.writtenVersion().toString()),
                     cell.map(known -> Instant.EPOCH.plus(known.version().timestampMicros(), ChronoUnit.MICROS)),
                     cell.filter(known -> !known.isTombstone())
                             .map(known -> known.value().length)

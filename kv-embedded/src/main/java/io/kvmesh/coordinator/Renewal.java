@@ -1,6 +1,7 @@
 package io.kvmesh.coordinator;
 
 import io.kvmesh.api.KvException;
+import io.kvmesh.api.ReadTimeoutException;
 import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.api.WriteTimeoutException;
 import io.kvmesh.model.Cell;
@@ -17,18 +18,25 @@ import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.storage.WriteCallback;
 import org.jspecify.annotations.Nullable;
 
-/** Stores one renewed cell, in a standalone store or on the replicas. It waits for no turn. Safe for any thread. */
-final class Renewal extends Operation<Void> implements WriteCallback {
+/**
+ * Stores one renewed cell, in a standalone store or on the replicas. It waits for no turn. Safe for any thread.
+ *
+ * <p>The result is what the read is to report. That is null if the value has expired before it was renewed: other
+ * readers may have found it gone, so it must not come back, and a value that is reported must live on.
+ */
+final class Renewal extends Operation<Cell> implements WriteCallback {
     final KeyCall call;
     final Cell renewed;
+    private final Cell found;
     private final Renewals renewals;
 
     /** Null in a standalone store. */
     private volatile @Nullable RenewalDriver driver;
 
-    Renewal(KeyCall call, Cell renewed, Renewals renewals) {
+    Renewal(KeyCall call, Cell found, Cell renewed, Renewals renewals) {
         super(call.context(), call.deadlineNanos());
         this.call = call;
+        this.found = found;
         this.renewed = renewed;
         this.renewals = renewals;
     }
@@ -54,8 +62,9 @@ final class Renewal extends Operation<Void> implements WriteCallback {
             SeenCell seen;
             do {
                 seen = engine.see(mutation.map(), mutation.key());
-                if (!renewed.renews(Version.of(context.living(seen.cell())))) {
-                    succeed(null);
+                Cell stored = context.living(seen.cell());
+                if (!renewed.renews(Version.of(stored))) {
+                    succeed(stored);
                     return;
                 }
             } while (!engine.writeIfUnchanged(mutation, seen, this));
@@ -66,13 +75,17 @@ final class Renewal extends Operation<Void> implements WriteCallback {
 
     @Override
     public void onWritten(@Nullable Version newer) {
-        succeed(null);
+        succeed(renewed);
+    }
+
+    void endUnrenewed() {
+        succeed(context.living(found));
     }
 
     @Override
     public void onFailed(KvException reason) {
         renewals.onFailed(call.key(), reason);
-        fail(reason);
+        endUnrenewed();
     }
 
     @Override
@@ -88,7 +101,7 @@ final class Renewal extends Operation<Void> implements WriteCallback {
 
     @Override
     KvException interrupted(InterruptedException cause) {
-        return new WriteTimeoutException("the calling thread was interrupted", cause);
+        return new ReadTimeoutException("the calling thread was interrupted", cause);
     }
 
     @Override
@@ -150,7 +163,7 @@ final class Renewal extends Operation<Void> implements WriteCallback {
 
         @Override
         public void complete() {
-            later(() -> renewal.succeed(null));
+            later(() -> renewal.succeed(renewal.renewed));
         }
 
         @Override

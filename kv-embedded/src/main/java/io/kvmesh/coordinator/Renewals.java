@@ -11,9 +11,11 @@ import io.kvmesh.model.NodeId;
 import io.kvmesh.transport.LogThrottle;
 import java.util.List;
 import java.util.Map;
+import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.BiFunction;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
@@ -51,38 +53,45 @@ public final class Renewals {
         this.warnings = new LogThrottle(context.clock());
     }
 
-    /** Renews the cell that a read has returned, if that is due. May read the disk. */
-    public void renew(Key key, @Nullable Cell found, ConsistencyLevel level) {
-        if (renewed(found) != null) {
-            await(key, () -> start(key, found, level, true));
+    /**
+     * Renews the cell that a read has found, if that is due. May read the disk.
+     *
+     * @return what the call is to report: see {@link Renewal}
+     */
+    public @Nullable Cell renew(Key key, @Nullable Cell found, ConsistencyLevel level) {
+        if (found == null || renewed(found) == null) {
+            return context.living(found);
         }
+        return await(key, found, () -> start(key, found, level, true));
     }
 
-    /** As {@link #renew} of each key, with many renewals under way at a time. */
-    public void renewAll(List<Key> keys, @Nullable Cell[] found, ConsistencyLevel level) {
+    /** As {@link #renew} of each key, with many renewals under way at a time. Puts the results into the array. */
+    public void renewAll(List<Key> keys, @Nullable Cell[] cells, ConsistencyLevel level) {
         BulkCalls.Writes writes = coordinator.bulk().writes();
-        for (int i = 0; i < found.length; i++) {
+        Map<Integer, Renewal> started = new TreeMap<>();
+        for (int i = 0; i < cells.length; i++) {
+            int index = i;
             Key key = keys.get(i);
-            Cell cell = found[i];
-            if (cell != null && renewed(cell) != null) {
-                writes.add(
-                        (long) key.length() + cell.value().length,
-                        () -> new Followed<>(ended(key, cell, level), read -> start(key, cell, level, true)).start());
+            Cell found = cells[i];
+            if (found != null && renewed(found) != null) {
+                writes.add((long) key.length() + found.value().length, () -> {
+                    Renewal renewal = start(key, found, level, true);
+                    started.put(index, renewal);
+                    return renewal;
+                });
             }
         }
         writes.finish();
-    }
-
-    /** A window of writes needs an operation for each key, and one that does not fail. */
-    private ReadOperation ended(Key key, Cell cell, ConsistencyLevel level) {
-        ReadOperation read = new ReadOperation(context, map, key, level, coordinator.deadlineFromNow());
-        read.succeed(cell);
-        return read;
+        started.forEach((index, renewal) -> cells[index] = renewal.resultNow());
     }
 
     /** A read that ends after the renewal of its result. */
     public Operation<Cell> afterRead(Operation<Cell> read, Key key, ConsistencyLevel level) {
-        return new Followed<>(read, cell -> start(key, cell, level, false)).start();
+        Function<@Nullable Cell, @Nullable Operation<Cell>> use =
+                found -> found == null || (renewed(found) == null && context.living(found) != null)
+                        ? null
+                        : start(key, found, level, false);
+        return new Followed<Cell, Cell>(read, use, (found, renewed) -> renewed).start();
     }
 
     /** Runs an update in this thread, and renews the value if the update keeps it. Returns the ended operation. */
@@ -91,8 +100,9 @@ public final class Renewals {
         AtomicReference<@Nullable Cell> kept = new AtomicReference<>();
         Operation<R> operation = starter.apply(noting(update, kept));
         operation.await();
-        if (renewed(kept.get()) != null) {
-            await(key, () -> readAndRenew(key, kept.get(), level));
+        Cell found = kept.get();
+        if (found != null && renewed(found) != null) {
+            await(key, found, () -> readAndRenew(key, level));
         }
         return operation;
     }
@@ -101,8 +111,9 @@ public final class Renewals {
     public <R> Operation<R> updateAsync(
             Update<R> update, Function<Update<R>, Operation<R>> starter, Key key, ConsistencyLevel level) {
         AtomicReference<@Nullable Cell> kept = new AtomicReference<>();
-        return new Followed<>(starter.apply(noting(update, kept)), result -> readAndRenew(key, kept.get(), level))
-                .start();
+        Function<@Nullable R, @Nullable Operation<Cell>> use =
+                result -> renewed(kept.get()) == null ? null : readAndRenew(key, level);
+        return new Followed<R, Cell>(starter.apply(noting(update, kept)), use, (result, renewed) -> result).start();
     }
 
     /** An update of the same kind that notes the cell which it keeps. */
@@ -121,32 +132,26 @@ public final class Renewals {
     }
 
     /** An update may have seen a cell that never took effect, so only the result of a read is renewed. */
-    private @Nullable Operation<Cell> readAndRenew(Key key, @Nullable Cell kept, ConsistencyLevel level) {
-        if (renewed(kept) == null) {
-            return null;
-        }
-        ReadOperation read = coordinator.readAsync(map, key, level, coordinator.deadlineFromNow());
-        return afterRead(read, key, level);
+    private Operation<Cell> readAndRenew(Key key, ConsistencyLevel level) {
+        return afterRead(coordinator.readAsync(map, key, level, coordinator.deadlineFromNow()), key, level);
     }
 
     private @Nullable Cell renewed(@Nullable Cell cell) {
         return cell == null ? null : lifetime.renewed(cell, context.stamps().nowMicros(), isMember);
     }
 
-    /** Null if no renewal is due, or one that is as good is under way. */
-    private @Nullable Renewal start(Key key, @Nullable Cell found, ConsistencyLevel level, boolean mayBlock) {
+    /** The renewal ends at once if it is not due any more, or if one that is as good is under way. */
+    private Renewal start(Key key, Cell found, ConsistencyLevel level, boolean mayBlock) {
         Cell renewed = renewed(found);
-        if (renewed == null) {
-            return null;
+        KeyCall call = new KeyCall(context, map, key, level, coordinator.deadlineFromNow());
+        Renewal renewal = new Renewal(call, found, renewed == null ? found : renewed, this);
+        if (renewed != null
+                && renewal.equals(running.merge(
+                        key, renewal, (earlier, own) -> covers(earlier.renewed, renewed) ? earlier : own))) {
+            renewal.start(mayBlock);
+        } else {
+            renewal.endUnrenewed();
         }
-        Renewal renewal =
-                new Renewal(new KeyCall(context, map, key, level, coordinator.deadlineFromNow()), renewed, this);
-        Renewal chosen =
-                running.merge(key, renewal, (earlier, own) -> covers(earlier.renewed, renewed) ? earlier : own);
-        if (!renewal.equals(chosen)) {
-            return null;
-        }
-        renewal.start(mayBlock);
         return renewal;
     }
 
@@ -156,15 +161,13 @@ public final class Renewals {
     }
 
     /** Starts a renewal once a slot is free, as for any blocking call, and waits for its end. */
-    private void await(Key key, Supplier<@Nullable Operation<?>> starter) {
-        Supplier<@Nullable Object> call = () -> {
-            Operation<?> started = starter.get();
-            return started == null ? null : started.await();
-        };
+    private @Nullable Cell await(Key key, Cell found, Supplier<Operation<Cell>> starter) {
+        Supplier<@Nullable Cell> call = () -> starter.get().await();
         try {
-            var unused = context.isAlone() ? call.get() : context.slots().<@Nullable Object>inTurn(1, call);
+            return context.isAlone() ? call.get() : context.slots().<@Nullable Cell>inTurn(1, call);
         } catch (KvException e) {
             onFailed(key, e);
+            return context.living(found);
         }
     }
 
@@ -181,23 +184,31 @@ public final class Renewals {
         }
     }
 
-    /** An operation whose result is held back until a second one has ended, whatever the outcome of that one. */
-    private static final class Followed<R> extends Operation<R> {
+    /** An operation whose result is held back until a second one has ended. Only the first one can fail it. */
+    private static final class Followed<R, S> extends Operation<R> {
         private static final long RECHECK_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
 
         private final Operation<R> first;
-        private final Function<@Nullable R, @Nullable Operation<?>> follower;
+        private final Function<@Nullable R, @Nullable Operation<S>> follower;
+        private final BiFunction<@Nullable R, @Nullable S, @Nullable R> outcome;
         private volatile Operation<?> present;
 
-        /** @param follower starts the second operation after the first has succeeded; returns null if there is none */
-        Followed(Operation<R> first, Function<@Nullable R, @Nullable Operation<?>> follower) {
+        /**
+         * @param follower starts the second operation after the first has succeeded; returns null if there is none
+         * @param outcome makes the result if both have succeeded
+         */
+        Followed(
+                Operation<R> first,
+                Function<@Nullable R, @Nullable Operation<S>> follower,
+                BiFunction<@Nullable R, @Nullable S, @Nullable R> outcome) {
             super(first.context, first.deadlineNanos);
             this.first = first;
             this.follower = follower;
+            this.outcome = outcome;
             this.present = first;
         }
 
-        Followed<R> start() {
+        Followed<R, S> start() {
             first.listen(this::follow);
             return this;
         }
@@ -211,12 +222,13 @@ public final class Renewals {
             try {
                 R result = first.resultNow();
                 written = first.written;
-                Operation<?> second = follower.apply(result);
+                Operation<S> second = follower.apply(result);
                 if (second == null) {
                     succeed(result);
                 } else {
                     present = second;
-                    second.listen(() -> succeed(result));
+                    second.listen(() ->
+                            succeed(second.failureNow() == null ? outcome.apply(result, second.resultNow()) : result));
                 }
             } catch (Throwable e) {
                 throwToCaller(e);

@@ -298,10 +298,10 @@ public final class DistributedKvMap<K, V> extends AbstractMap<K, V> implements K
     private void readWindow(List<K> window, Map<K, V> found) {
         List<Key> keys = window.stream().map(state::key).toList();
         @Nullable Cell[] cells = state.readAll(keys, levels.read());
+        state.renewAll(keys, cells, levels.read());
         for (int i = 0; i < window.size(); i++) {
             putIfThere(found, window.get(i), cells[i]);
         }
-        state.renewAll(keys, cells, levels.read());
         window.clear();
     }
 

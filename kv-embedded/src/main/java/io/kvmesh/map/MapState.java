@@ -209,13 +209,10 @@ public final class MapState<K, V> {
                         new Lifetime(agreed.timeToLiveMicros(), agreed.idleMicros()));
     }
 
-    /** Restarts the idle time of a cell that a blocking read has found. Returns the cell. */
+    /** Restarts the idle time of a cell that a blocking read has found: see {@link Renewals#renew}. */
     private @Nullable Cell renewed(Key key, @Nullable Cell cell, Levels levels) {
         Renewals present = renewals;
-        if (present != null) {
-            present.renew(key, cell, levels.read());
-        }
-        return cell;
+        return present == null ? cell : present.renew(key, cell, levels.read());
     }
 
     /** The same for the cells that {@link #readAll} has returned. */
@@ -372,7 +369,7 @@ public final class MapState<K, V> {
         long began = meters.reads().begin();
         HotKeyCache.Entry entry = cached(key, levels);
         Cell cell = use(key, levels, entry, began);
-        if (entry == null || cell == null || !sharesValues) {
+        if (entry == null || cell == null || !sharesValues || !isOfSameWrite(cell, entry.cell)) {
             return found(cell);
         }
         Object decoded = entry.decoded();
@@ -381,6 +378,11 @@ public final class MapState<K, V> {
             coordinator.keepDecoded(id(), key, entry, decoded);
         }
         return spec.valueType().cast(decoded);
+    }
+
+    /** A renewal can end with the cell of a later write. */
+    private static boolean isOfSameWrite(Cell cell, @Nullable Cell cached) {
+        return cell.version().equals(Version.of(cached)) || cell.renews(Version.of(cached));
     }
 
     /** The living cell of a key, for a caller that uses it. */

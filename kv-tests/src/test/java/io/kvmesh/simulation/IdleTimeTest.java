@@ -118,6 +118,21 @@ class IdleTimeTest {
     }
 
     @KvSim(members = 3, seeds = 1)
+    void aValueThatIsReturnedAtTheLastMomentLivesOn(SimCluster cluster) {
+        KvMap<String, String> map = open(cluster, 0, SESSIONS);
+        List<String> keys = IntStream.range(0, 100).mapToObj(i -> "k" + i).toList();
+        for (String key : keys) {
+            map.set(key, "v");
+            cluster.runFor(Duration.ofMillis(5));
+        }
+        cluster.runFor(Objects.requireNonNull(map.timeLeft("k10")));
+        Map<String, String> returned = map.getAll(keys);
+        assertThat(returned).isNotEmpty().doesNotContainKey("k0");
+        cluster.runFor(MOST_OF_IDLE);
+        assertThat(Map.copyOf(map)).isEqualTo(returned);
+    }
+
+    @KvSim(members = 3, seeds = 1)
     void noUsePassesATtl(SimCluster cluster) {
         KvMap<String, String> map = open(cluster, 0, SESSIONS.withTimeToLive(Duration.ofSeconds(14)));
         map.withTimeToLive(Duration.ofSeconds(6)).set("short", "v");
