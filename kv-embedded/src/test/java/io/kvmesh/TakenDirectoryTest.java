@@ -9,6 +9,7 @@ import io.kvmesh.api.KvMap;
 import io.kvmesh.api.StoreReadOnlyException;
 import java.io.File;
 import java.io.IOException;
+import java.io.RandomAccessFile;
 import java.net.URL;
 import java.net.URLClassLoader;
 import java.nio.charset.StandardCharsets;
@@ -19,9 +20,10 @@ import java.util.List;
 import java.util.concurrent.Callable;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.DisabledOnOs;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
 
 /** One directory has one store, whoever else tries to open it, and however the lock of the process gets lost. */
 class TakenDirectoryTest {
@@ -57,6 +59,10 @@ class TakenDirectoryTest {
     }
 
     private String inAnotherProcess() throws Exception {
+        return inAnotherProcess(directory);
+    }
+
+    private static String inAnotherProcess(Path directory) throws Exception {
         Process process = new ProcessBuilder(
                         Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                         "-cp",
@@ -97,13 +103,42 @@ class TakenDirectoryTest {
         assertThat(inAnotherApplication()).isEqualTo("found value");
     }
 
-    @ParameterizedTest
-    @ValueSource(booleans = {false, true})
+    @Test
     @Tag("slow")
-    void aStoreThatLostItsDirectoryNoticesBeforeItWrites(boolean deleted) throws Exception {
+    @EnabledOnOs(OS.LINUX)
+    void theDirectoryStaysLockedAfterItsFilesWereReadAndItsCopyIsFree(@TempDir Path copy) throws Exception {
+        try (KvStore store = KvStore.open(directory)) {
+            Files.copy(directory.resolve("LOCK"), copy.resolve("LOCK"));
+            assertThat(inAnotherProcess()).isEqualTo("refused");
+            assertThat(store.health().status()).isEqualTo(Health.Status.OK);
+            assertThat(inAnotherProcess(copy)).isEqualTo("found null");
+        }
+    }
+
+    @Test
+    @Tag("slow")
+    @DisabledOnOs(OS.WINDOWS)
+    void aStoreTakesItsLockAgainForProcessesThatCannotSeeIt() throws Exception {
+        try (KvStore store = KvStore.open(directory)) {
+            // Drops the lock, and leaves a process id that means nothing, as it does in another container.
+            try (RandomAccessFile lock =
+                    new RandomAccessFile(directory.resolve("LOCK").toFile(), "rw")) {
+                lock.seek(Long.BYTES);
+                lock.writeLong(-1);
+            }
+            // A whole process has come and gone before the store looks, so the renewal is due.
+            assertThat(inAnotherProcess(directory.resolve("other"))).isEqualTo("found null");
+            assertThat(store.health().status()).isEqualTo(Health.Status.OK);
+            assertThat(inAnotherProcess()).isEqualTo("refused");
+        }
+    }
+
+    @Test
+    @Tag("slow")
+    void aStoreThatLostItsDirectoryNoticesBeforeItWrites() throws Exception {
         try (KvStore store = KvStore.open(directory)) {
             map(store).set("first", "value");
-            loseLock(deleted);
+            Files.delete(directory.resolve("LOCK"));
             assertThat(inAnotherProcess()).isEqualTo("found value");
             assertThat(store.health().status()).isNotEqualTo(Health.Status.OK);
             assertThat(store.health().problems()).anyMatch(problem -> problem.contains("taken over by another store"));
@@ -117,12 +152,18 @@ class TakenDirectoryTest {
         }
     }
 
-    private void loseLock(boolean deleted) throws IOException {
-        Path lock = directory.resolve("LOCK");
-        if (deleted) {
-            Files.delete(lock);
-        } else {
-            assertThat(Files.readAllBytes(lock)).isNotEmpty();
+    @Test
+    @DisabledOnOs(OS.WINDOWS)
+    void aStoreWritesNothingOnceAnotherHasPutItsNumberIntoTheLockFile() throws IOException {
+        try (KvStore store = KvStore.open(directory)) {
+            KvMap<String, String> map = map(store);
+            try (RandomAccessFile lock =
+                    new RandomAccessFile(directory.resolve("LOCK").toFile(), "rw")) {
+                lock.writeLong(2);
+            }
+            assertThatThrownBy(() -> map.set("first", "value"))
+                    .isInstanceOf(StoreReadOnlyException.class)
+                    .hasMessageContaining("taken over by another store");
         }
     }
 }
