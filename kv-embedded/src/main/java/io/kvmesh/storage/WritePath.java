@@ -46,7 +46,9 @@ final class WritePath {
     private final StorageFigures figures;
     private final ReentrantLock appendLock;
     private final Runnable ensureOpen;
-    private final ThreadLocal<LogFrame> frames;
+    private final NodeId node;
+    /** Arrays, since a thread keeps its value after the store is closed, and our objects would pin the class loader. */
+    private final ThreadLocal<byte[]> buffers = ThreadLocal.withInitial(LogFrame::newBuffer);
     /** The segment that the last write went to. Guarded by the append lock. */
     private int lastSegmentId;
     /** See {@link StorageEngine#takeOldestWrittenMicros}. Guarded by the append lock. */
@@ -76,8 +78,7 @@ final class WritePath {
         this.figures = figures;
         this.appendLock = opening.appendLock;
         this.ensureOpen = ensureOpen;
-        NodeId node = opening.manifest.identity().node();
-        this.frames = ThreadLocal.withInitial(() -> new LogFrame(node));
+        this.node = opening.manifest.identity().node();
     }
 
     /** See {@link StorageEngine#write}. */
@@ -109,7 +110,7 @@ final class WritePath {
             callback.onFailed(refusal);
             return true;
         }
-        LogFrame frame = frames.get().encode(mutation.map(), mutation.key(), mutation.cell());
+        LogFrame frame = new LogFrame(node, buffers.get()).encode(mutation.map(), mutation.key(), mutation.cell());
         Applied applied;
         appendLock.lock();
         try {
@@ -123,7 +124,6 @@ final class WritePath {
             applied = refused != null ? refused : applyWatched(map, frame, mutation);
         } finally {
             appendLock.unlock();
-            frame.release();
             flushIfDue();
         }
         if (!isTaken(applied, callback)) {
@@ -151,7 +151,7 @@ final class WritePath {
         for (int i = 0; i < batch.size(); i++) {
             bytes += sizeBytes(batch.get(i));
         }
-        LogFrame frame = frames.get().encodeAll(batch);
+        LogFrame frame = new LogFrame(node, buffers.get()).encodeAll(batch);
         Applied applied;
         appendLock.lock();
         try {
@@ -166,7 +166,6 @@ final class WritePath {
             applied = refused != null ? refused : applyAll(map, frame, batch, bytes);
         } finally {
             appendLock.unlock();
-            frame.release();
             flushIfDue();
         }
         if (isTaken(applied, callback)) {

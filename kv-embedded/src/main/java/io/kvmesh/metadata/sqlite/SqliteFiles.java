@@ -15,14 +15,15 @@ import java.util.Properties;
 import java.util.TreeMap;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
-import org.sqlite.JDBC;
 import org.sqlite.SQLiteJDBCLoader;
+import org.sqlite.jdbc4.JDBC4Connection;
 
 /** What the SQLite files of a member have in common. Stateless. */
 final class SqliteFiles {
     private static final int BUSY_TIMEOUT_MILLIS = 2_000;
 
     private static final Logger LOG = LoggerFactory.getLogger(SqliteFiles.class);
+    private static final String URL_PREFIX = "jdbc:sqlite:";
     private static final String LIBRARY_FOLDER = "sqlite-library";
     private static final String UNPACK_PROPERTY = "org.sqlite.tmpdir";
 
@@ -30,9 +31,19 @@ final class SqliteFiles {
 
     /** Opens a file, and creates it if it is not there. */
     static Connection connect(Path file) throws SQLException {
-        loadLibrary(file.resolveSibling(LIBRARY_FOLDER));
+        // The driver runs uname. The JDK's thread that waits for it inherits the context class loader, and outlives us.
+        Thread thread = Thread.currentThread();
+        ClassLoader context = thread.getContextClassLoader();
+        thread.setContextClassLoader(ClassLoader.getSystemClassLoader());
+        try {
+            loadLibrary(file.resolveSibling(LIBRARY_FOLDER));
+        } finally {
+            thread.setContextClassLoader(context);
+        }
         // As a URI: in a plain file name the driver would take what follows a '?' for settings.
-        return JDBC.createConnection(JDBC.PREFIX + file.toUri(), new Properties());
+        String address = file.toUri().toString();
+        // Not through the class JDBC: it registers with DriverManager, which then keeps our class loader for ever.
+        return new JDBC4Connection(URL_PREFIX + address, address, new Properties());
     }
 
     /**

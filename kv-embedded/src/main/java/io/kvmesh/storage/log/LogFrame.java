@@ -12,7 +12,7 @@ import java.util.List;
 
 /**
  * One entry of the log while it is put together: one record, or those of a batch. They are encoded before their place
- * in the log is known, and the header is put in front of them when it is. Reusable; not safe for several threads.
+ * in the log is known, and the header is put in front of them when it is. Not safe for several threads.
  *
  * <p>The array holds what the checksum covers besides (the checksum of the records, and the frame's position) directly
  * in front of the frame, so that one pass covers both.
@@ -36,13 +36,19 @@ public final class LogFrame {
 
     /** @param node the member whose log this is */
     public LogFrame(NodeId node) {
-        this(node, new byte[KEPT_BYTES_MAX]);
+        this(node, newBuffer());
     }
 
-    private LogFrame(NodeId node, byte[] kept) {
+    /** @param kept of {@link #newBuffer}; used by one frame at a time */
+    public LogFrame(NodeId node, byte[] kept) {
         this.node = node;
         this.kept = kept;
         this.bytes = kept;
+    }
+
+    /** An array in which frames of a usual size are encoded, one after the other. */
+    public static byte[] newBuffer() {
+        return new byte[KEPT_BYTES_MAX];
     }
 
     /** Encodes a record and its map. */
@@ -186,10 +192,5 @@ public final class LogFrame {
     /** More bytes than the frame will take in the log. */
     int lengthMax() {
         return end - RECORDS_AT + FrameHeader.BYTES_MAX;
-    }
-
-    /** Lets go of an array too large to keep. */
-    public void release() {
-        bytes = kept;
     }
 }
