@@ -1,9 +1,10 @@
 package io.kvmesh.coordinator;
 
 import io.kvmesh.model.Key;
+import io.kvmesh.model.KeyOrder;
 import io.kvmesh.model.KeySpan;
 import io.kvmesh.model.MapId;
-import io.kvmesh.storage.CellCursor;
+import io.kvmesh.storage.SkippingCursor;
 import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -56,9 +57,10 @@ final class LoneScan implements MapScan {
         long nowMicros = context.stamps().nowMicros();
         int bytes = 0;
         Key behind = null;
-        try (CellCursor cursor = context.engine().scan(map, from, null)) {
+        try (SkippingCursor cursor =
+                context.engine().scanLive(map, new KeySpan(from, null), KeyOrder.ASCENDING, nowMicros)) {
             while (cursor.next()) {
-                if (!cursor.isLive(nowMicros)) {
+                if (!cursor.isLive()) {
                     continue;
                 }
                 Key key = cursor.key();

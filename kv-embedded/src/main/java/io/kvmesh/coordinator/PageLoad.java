@@ -28,7 +28,7 @@ import org.jspecify.annotations.Nullable;
  *   <li>The nearest replica sends what it has, up to a size.
  *   <li>The others that the level asks for tell how many keys they have there, and a hash of all versions. As a rule
  *       that is the same, and the page is done.
- *   <li>If not, all list their versions. Keys of which these differ are <em>doubtful</em>, and are to be read one by
+ *   <li>If not, or if dead cells have ended a count early, all list their versions. Keys of which these differ are <em>doubtful</em>, and are to be read one by
  *       one.
  * </ol>
  */
@@ -104,7 +104,8 @@ final class PageLoad extends Signal {
 
     private void compare(ScanPage first, Map<NodeId, ScanPage> counts) {
         boolean alike = counts.values().stream()
-                .allMatch(count -> count.count() == first.count() && count.hash() == first.hash());
+                .allMatch(count ->
+                        count.next() == null && count.count() == first.count() && count.hash() == first.hash());
         if (alike) {
             end(first, Set.of());
         } else {

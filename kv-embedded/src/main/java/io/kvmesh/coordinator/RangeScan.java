@@ -202,7 +202,8 @@ public final class RangeScan {
         for (KeySpan range = rest; range != null && found.isEmpty(); range = rest) {
             int recordsMax = (int) Math.min(wanted > 0 ? wanted : pageRecordsMax, PAGE_RECORDS_MAX);
             found = read(range, want, recordsMax);
-            pageRecordsMax = PAGE_RECORDS_MAX;
+            // A page that dead cells have left empty does not show that the caller wants many keys.
+            pageRecordsMax = found.isEmpty() ? pageRecordsMax : PAGE_RECORDS_MAX;
             wanted = Math.max(0, wanted - found.size());
         }
         return found;

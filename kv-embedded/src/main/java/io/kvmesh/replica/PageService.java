@@ -66,7 +66,7 @@ final class PageService {
     }
 
     private <T> void serve(InboundRequest request, Head head, BulkRead<T> read) {
-        if (request.isExpired() || !Replies.isKnown(engine, request, head.of())) {
+        if (request.isExpired() || !Replies.isServed(engine, request, head.of())) {
             return;
         }
         try {

@@ -14,6 +14,7 @@ import io.kvmesh.replica.PageMessages.KeyedCell;
 import io.kvmesh.replica.RingFence.Verdict;
 import io.kvmesh.replica.ScanPage.Want;
 import io.kvmesh.storage.CellCursor;
+import io.kvmesh.storage.SkippingCursor;
 import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.transport.Verb;
 import java.util.ArrayList;
@@ -27,6 +28,9 @@ import org.jspecify.annotations.Nullable;
  * <p>The replica goes through the partitions one after the other with a cursor for each, and keeps the first keys that
  * it has met. Once these fill the page, their last one is where the following cursors end. So it holds one page and one
  * cursor, however many keys and partitions there are, and nothing between two pages.
+ *
+ * <p>Each partition may pass its share of {@link #DEAD_COST_MAX} dead cells, and draw on a reserve as large as all the
+ * shares. The page ends at the first key where a partition has used up both.
  *
  * @param partitions those that are asked for; never changed
  * @param range as {@link KeyOrder} has it, without partitions
@@ -43,6 +47,9 @@ public record RangeRequest(
 
     /** What the records of a list take, when replicas are compared key by key. */
     private static final int LIST_BYTES_MAX = 512 << 10;
+
+    /** Several cells of any size, so that a page gets past more than the first key of each partition. */
+    private static final int PARTITION_DEAD_COST_MIN = 4 * SkippingCursor.CELL_COST_MAX;
 
     private static final byte[] NO_VALUE = {};
 
@@ -113,7 +120,7 @@ public record RangeRequest(
 
     @Override
     public ScanPage read(StorageEngine engine, MapId map) {
-        FirstKeys found = new FirstKeys();
+        FirstKeys found = new FirstKeys(engine.partitions());
         int first = partitions.nextSetBit(0);
         while (first >= 0) {
             // Without bounds, partitions that follow each other are one run of the store.
@@ -128,10 +135,7 @@ public record RangeRequest(
         int from = first;
         int to = end;
         while (from < to) {
-            KeySpan run = stored(from, to);
-            try (CellCursor cursor = order == KeyOrder.ASCENDING
-                    ? engine.scan(map, run.from(), run.to())
-                    : engine.scanReverse(map, run.from(), run.to())) {
+            try (SkippingCursor cursor = engine.scanLive(map, stored(from, to), order, nowMicros)) {
                 int passed = found.addFrom(cursor);
                 if (passed < 0) {
                     return;
@@ -163,24 +167,49 @@ public record RangeRequest(
         /** The first key that is known to be behind the page. */
         private @Nullable Key next;
 
+        /** The cost of the dead cells that each partition may pass. */
+        private final long deadCostShare;
+
+        private long deadCostReserve;
+
+        FirstKeys(int partitionsOfStore) {
+            deadCostShare = want == Want.COUNT && recordsMax == COUNT_UNBOUNDED
+                    ? Long.MAX_VALUE
+                    : Math.max(PARTITION_DEAD_COST_MIN, DEAD_COST_MAX / partitionsOfStore);
+            deadCostReserve = (long) DEAD_COST_MAX * partitions.cardinality() / partitionsOfStore;
+        }
+
         /** Returns the partition whose other keys are behind the page; -1 if the cursor came to its end. */
-        int addFrom(CellCursor cursor) {
+        int addFrom(SkippingCursor cursor) {
+            int partition = -1;
+            long deadCost = 0;
             while (cursor.next()) {
-                if (!cursor.isLive(nowMicros)) {
-                    continue;
+                if (cursor.partition() != partition) {
+                    partition = cursor.partition();
+                    deadCost = 0;
                 }
-                if (want == Want.COUNT) {
+                boolean isExhausted = !cursor.isLive() && deadCost >= deadCostShare && deadCostReserve <= 0;
+                if (isExhausted || isBehindPage(cursor)) {
+                    passed(cursor.key());
+                    return partition;
+                }
+                if (!cursor.isLive()) {
+                    deadCostReserve -= deadCost >= deadCostShare ? cursor.deadCost() : 0;
+                    deadCost += cursor.deadCost();
+                } else if (want == Want.COUNT) {
                     count++;
                     hash += cursor.hash();
-                } else if (last != null && cursor.isBehind(last, order)) {
-                    passed(cursor.key());
-                    return cursor.partition();
                 } else {
                     Cell cell = want == Want.CELLS ? cursor.cell() : Cell.of(NO_VALUE, cursor.version());
                     add(new KeyedCell(cursor.key(), cell));
                 }
             }
             return -1;
+        }
+
+        private boolean isBehindPage(CellCursor cursor) {
+            Key end = last == null || (next != null && order.compare(next, last) < 0) ? next : last;
+            return end != null && cursor.isBehind(end, order);
         }
 
         private void add(KeyedCell cell) {
@@ -197,7 +226,10 @@ public record RangeRequest(
             met.sort((one, other) -> order.compare(one.key(), other.key()));
             int size = 0;
             long bytes = 0;
-            while (size < met.size() && size < recordsMax && bytes < bytesMax) {
+            while (size < met.size()
+                    && size < recordsMax
+                    && bytes < bytesMax
+                    && isBeforeNext(met.get(size).key())) {
                 bytes += PageMessages.recordBytes(met.get(size));
                 size++;
             }
@@ -213,7 +245,11 @@ public record RangeRequest(
         }
 
         private void passed(Key key) {
-            next = next == null || order.compare(key, next) < 0 ? key : next;
+            next = isBeforeNext(key) ? key : next;
+        }
+
+        private boolean isBeforeNext(Key key) {
+            return next == null || order.compare(key, next) < 0;
         }
 
         ScanPage toPage() {
@@ -238,6 +274,6 @@ public record RangeRequest(
     @Override
     public RangeRequest before(@Nullable Key end, Want wanted) {
         KeySpan covered = end == null ? range : order.before(range, end);
-        return new RangeRequest(partitions, covered, order, wanted, Integer.MAX_VALUE, LIST_BYTES_MAX, nowMicros);
+        return new RangeRequest(partitions, covered, order, wanted, COUNT_BOUNDED, LIST_BYTES_MAX, nowMicros);
     }
 }

@@ -18,7 +18,8 @@ import org.jspecify.annotations.Nullable;
  * @param cells in the order that was asked for; none if they are only counted
  * @param count how many keys there are
  * @param hash of all keys with their versions
- * @param next the first key that was asked for and is not in the page any more; null if there is none
+ * @param next the key at which the next page begins, which may be a dead one; null if all keys were read. A count that
+ *     ends early is not comparable with any other
  */
 public record ScanPage(
         List<KeyedCell> cells,

@@ -5,6 +5,7 @@ import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
+import io.kvmesh.model.KeyOrder;
 import io.kvmesh.model.KeySpan;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.MapId;
@@ -12,7 +13,7 @@ import io.kvmesh.model.RingEpoch;
 import io.kvmesh.replica.PageMessages.KeyedCell;
 import io.kvmesh.replica.RingFence.Verdict;
 import io.kvmesh.replica.ScanPage.Want;
-import io.kvmesh.storage.CellCursor;
+import io.kvmesh.storage.SkippingCursor;
 import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.transport.Verb;
 import java.util.ArrayList;
@@ -67,13 +68,15 @@ public record SpanRequest(KeySpan span, Want want, int max, long nowMicros) impl
         long count = 0;
         long hash = 0;
         long size = 0;
-        try (CellCursor cursor = engine.scan(map, span.from(), span.to())) {
+        long deadCostLeft = want == Want.COUNT && max == COUNT_UNBOUNDED ? Long.MAX_VALUE : DEAD_COST_MAX;
+        try (SkippingCursor cursor = engine.scanLive(map, span, KeyOrder.ASCENDING, nowMicros)) {
             while (cursor.next()) {
-                if (!cursor.isLive(nowMicros)) {
-                    continue;
-                }
-                if (size >= max) {
+                if (cursor.isLive() ? size >= max : deadCostLeft <= 0) {
                     return new ScanPage(cells, count, hash, cursor.key());
+                }
+                if (!cursor.isLive()) {
+                    deadCostLeft -= cursor.deadCost();
+                    continue;
                 }
                 count++;
                 hash += cursor.hash();
@@ -111,7 +114,7 @@ public record SpanRequest(KeySpan span, Want want, int max, long nowMicros) impl
         return new SpanRequest(
                 new KeySpan(span.from(), end == null ? span.to() : end),
                 wanted,
-                wanted == Want.COUNT ? Integer.MAX_VALUE : LIST_BYTES_MAX,
+                wanted == Want.COUNT ? COUNT_BOUNDED : LIST_BYTES_MAX,
                 nowMicros);
     }
 }

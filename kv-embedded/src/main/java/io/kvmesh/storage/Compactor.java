@@ -106,6 +106,9 @@ final class Compactor {
     private volatile @Nullable String blockedReason;
     private volatile boolean closing;
 
+    /** False just after the opening: a clock that is wrong at the start would turn live values into tombstones. */
+    private volatile boolean rewritesExpiredValues;
+
     /** Guards what follows. Taken before the manifest and the append lock; never held during a step. */
     private final Object monitor = new Object();
 
@@ -209,6 +212,12 @@ final class Compactor {
         }
     }
 
+    /** As {@link #schedule}; from now on, expired values alone make a compaction due. */
+    void scheduleWithExpiry() {
+        rewritesExpiredValues = true;
+        schedule();
+    }
+
     /** Why merges do not come to their end; empty if they do. */
     Optional<String> problem() {
         return failures.get() < Job.FAILURES_TOLD_MIN
@@ -230,7 +239,8 @@ final class Compactor {
             try {
                 return current == null ? choose() : step(current);
             } catch (IOException | RuntimeException e) {
-                if (closing || latch.isClosed()) {
+                // The engine refuses a sync of the log some time before it tells this class to close.
+                if (closing || latch.isClosed() || e instanceof StoreClosedException) {
                     return Job.WHEN_ASKED;
                 }
                 String what = current == null ? "choosing what to merge" : "merging " + nameOf(current);
@@ -264,11 +274,18 @@ final class Compactor {
                 }
             }
             // Outside the monitor, since it reads the disk.
-            if (maps.all().stream().anyMatch(map -> map.overwrites().look(toSample(map)))) {
+            if (maps.all().stream().anyMatch(Compactor.this::sampleNext)) {
                 return 0;
             }
             return blockedReason == null ? Job.WHEN_ASKED : RETRY_NANOS;
         }
+    }
+
+    /** Samples some tables of a map for bytes that a compaction would free. False if all are sampled already. */
+    private boolean sampleNext(MapStore map) {
+        return map.overwrites().look(toSample(map))
+                || (rewritesExpiredValues
+                        && map.expiredValues().sampleNext(map.view().tables(), pastMicros.getAsLong()));
     }
 
     /** None of a map with windows, whose tables are kept apart. */
@@ -303,14 +320,31 @@ final class Compactor {
                         facts, free::containsKey, this::isRewritable, limitsOf(map), pastMicros.getAsLong())
                 .or(() -> map.overwrites().pick(free.keySet()));
         if (pick.isEmpty()) {
-            return null;
+            return beginWithExpiredValues(map, free.keySet(), picker);
         }
         List<TableReader> inputs = pick.get().tableIds().stream().map(free::get).toList();
         // Dropping writes nothing, and gives back the space that a full disk is short of.
         if (!CompactionJob.dropsUnread(map, pick.get(), inputs) && !fits(inputs)) {
-            return null;
+            return beginWithExpiredValues(map, free.keySet(), picker);
         }
         return begin(map, pick.get(), inputs, picker);
+    }
+
+    /** Rewrites one table alone, which needs room only for what has not expired. The caller holds the monitor. */
+    private @Nullable Running beginWithExpiredValues(MapStore map, Set<Long> free, CompactionPicker picker)
+            throws IOException {
+        long nowMicros = pastMicros.getAsLong();
+        ExpiredValues expired = map.expiredValues();
+        for (TableReader table : map.view().tables()) {
+            if (free.contains(table.tableId())
+                    && expired.isDue(table, nowMicros)
+                    && fits(expired.keptBytes(table, nowMicros))) {
+                CompactionPick pick =
+                        new CompactionPick(CompactionPick.Reason.EXPIRED_VALUES, List.of(table.tableId()));
+                return begin(map, pick, List.of(table), picker);
+            }
+        }
+        return null;
     }
 
     private Running begin(MapStore map, CompactionPick pick, List<TableReader> inputs, CompactionPicker picker) {
@@ -352,7 +386,10 @@ final class Compactor {
 
     /** Whether these can be written once more, and the log and memtables still have room. */
     boolean fits(List<TableReader> inputs) throws IOException {
-        long bytes = inputs.stream().mapToLong(TableReader::sizeBytes).sum();
+        return fits(inputs.stream().mapToLong(TableReader::sizeBytes).sum());
+    }
+
+    private boolean fits(long bytes) throws IOException {
         long reserveBytes = 2L * config.logSegmentBytes() + config.memtableBytes();
         long usableBytes = files.usableBytes(tableFiles.directory());
         if (bytes + reserveBytes > usableBytes) {

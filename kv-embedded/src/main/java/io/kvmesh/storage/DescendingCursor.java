@@ -28,16 +28,18 @@ final class DescendingCursor implements CellCursor {
     private @Nullable Key key;
     private @Nullable Cell cell;
     private final RecordView shown = new RecordView();
-    private final Clearings.OfMap cleared;
+    private final Clearings.@Nullable OfMap filter;
     private boolean closed;
 
     /**
-     * All that a snapshot holds between two keys, but for what was cleared.
+     * All that a snapshot holds between two keys, but for memtables and tables that were cleared as a whole.
      *
+     * @param filter hides single cells; null if the caller does that
      * @throws ReleasedException if one of its tables was let go of
      */
-    DescendingCursor(MapView view, Clearings.OfMap cleared, Key from, @Nullable Key to) {
-        this.cleared = cleared;
+    DescendingCursor(
+            MapView view, Clearings.OfMap cleared, Clearings.@Nullable OfMap filter, Key from, @Nullable Key to) {
+        this.filter = filter;
         boolean opened = false;
         try {
             for (Memtable memtable : view.inMemory()) {
@@ -79,7 +81,7 @@ final class DescendingCursor implements CellCursor {
         boolean found;
         do {
             found = move();
-        } while (found && !cleared.isEmpty() && cleared.hides(record()));
+        } while (found && filter != null && !filter.isEmpty() && filter.hides(record()));
         return found;
     }
 

@@ -4,6 +4,8 @@ import io.kvmesh.api.Compaction;
 import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
+import io.kvmesh.model.KeyOrder;
+import io.kvmesh.model.KeySpan;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.Version;
 import io.kvmesh.storage.StorageFigures.ReadCounts;
@@ -29,6 +31,8 @@ final class MapStore {
     static final int WAITING_MEMTABLES_MAX = 4;
 
     private final Overwrites overwrites = new Overwrites();
+    private final ExpiredValues expiredValues = new ExpiredValues();
+    private final DeadSpans deadSpans = new DeadSpans();
 
     private volatile MapDescriptor descriptor;
     private final Clearings.OfMap cleared;
@@ -57,6 +61,14 @@ final class MapStore {
 
     Overwrites overwrites() {
         return overwrites;
+    }
+
+    ExpiredValues expiredValues() {
+        return expiredValues;
+    }
+
+    DeadSpans deadSpans() {
+        return deadSpans;
     }
 
     Compaction policy() {
@@ -234,6 +246,9 @@ final class MapStore {
 
     /** As {@link Memtable#prepare} of the active memtable. */
     void prepare(Key key, Cell cell) {
+        if (!cell.isTombstone()) {
+            deadSpans.beforeWrite(key);
+        }
         view.active().prepare(key, cell);
     }
 
@@ -297,7 +312,29 @@ final class MapStore {
             current.requireKnown(from, to);
             cleared.requireKnown(from, to);
             cleared.learn(from, to);
-            return new DescendingCursor(current, cleared, from, to);
+            return new DescendingCursor(current, cleared, cleared, from, to);
+        });
+    }
+
+    /** See {@link StorageEngine#scanLive}. */
+    SkippingCursor scanLive(KeySpan span, KeyOrder order, long nowMicros) {
+        // A scan of lost keys fails whether or not an earlier scan has found them dead.
+        view.requireKnown(span.from(), span.to());
+        cleared.requireKnown(span.from(), span.to());
+        return new SkippingCursor(this, span, order, nowMicros);
+    }
+
+    /** As {@link #scan} in either order, but cells under partition tombstones may be shown. */
+    CellCursor scanWithCleared(KeySpan span, KeyOrder order) {
+        Key from = span.from();
+        Key to = span.to();
+        return ask(current -> {
+            current.requireKnown(from, to);
+            cleared.requireKnown(from, to);
+            cleared.learn(from, to);
+            return order == KeyOrder.ASCENDING
+                    ? MergingCursor.withCleared(current, cleared, from, to)
+                    : new DescendingCursor(current, cleared, null, from, to);
         });
     }
 
@@ -309,6 +346,7 @@ final class MapStore {
     /** As {@link MapView#found}. The caller holds the append lock. */
     void found(LostTable table, List<LostTable> still) {
         view = view.found(table, still);
+        deadSpans.clear();
     }
 
     /** The oldest log position that this map needs, or {@link Long#MAX_VALUE} if it needs none. */

@@ -36,6 +36,21 @@ final class MergingCursor implements CellCursor {
      * @throws ReleasedException if one of its tables was let go of
      */
     static MergingCursor of(MapView view, Clearings.OfMap cleared, Key from, @Nullable Key to, long sinceMicros) {
+        return of(view, cleared, cleared.isEmpty() ? null : cleared, from, to, sinceMicros);
+    }
+
+    /** As above, but leaves it to the caller to hide the cleared cells of memtables and tables that have others. */
+    static MergingCursor withCleared(MapView view, Clearings.OfMap cleared, Key from, @Nullable Key to) {
+        return of(view, cleared, null, from, to, Long.MIN_VALUE);
+    }
+
+    private static MergingCursor of(
+            MapView view,
+            Clearings.OfMap cleared,
+            Clearings.@Nullable OfMap filter,
+            Key from,
+            @Nullable Key to,
+            long sinceMicros) {
         List<MemtableScan> memtables = new ArrayList<>();
         for (Memtable memtable : view.inMemory()) {
             if (memtable.timestampMicrosMax() >= sinceMicros && !cleared.hidesAll(memtable, from, to)) {
@@ -44,12 +59,7 @@ final class MergingCursor implements CellCursor {
         }
         List<TableReader> tables = view.inRange(from, to);
         tables.removeIf(table -> table.properties().timestampMicrosMax() < sinceMicros || cleared.hidesAll(table));
-        return new MergingCursor(
-                memtables,
-                tables,
-                cleared.isEmpty() ? null : cleared,
-                sinceMicros,
-                open -> TableRun.cached(open, from, to));
+        return new MergingCursor(memtables, tables, filter, sinceMicros, open -> TableRun.cached(open, from, to));
     }
 
     /** All that some tables hold, read past the cache. */

@@ -9,6 +9,8 @@ import io.kvmesh.api.StoreException;
 import io.kvmesh.api.StoreReadOnlyException;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
+import io.kvmesh.model.KeyOrder;
+import io.kvmesh.model.KeySpan;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.Mutation;
@@ -162,6 +164,11 @@ public final class StorageEngine implements AutoCloseable {
         return opening.generationBefore;
     }
 
+    /** Into how many partitions the keys are hashed. */
+    public int partitions() {
+        return config.partitions();
+    }
+
     /** How much may be written at once without outrunning a flush. */
     public long memtableBytes() {
         return config.memtableBytes();
@@ -251,7 +258,7 @@ public final class StorageEngine implements AutoCloseable {
      */
     public void compact() {
         ensureOpen();
-        compactor.schedule();
+        compactor.scheduleWithExpiry();
         log.trim();
     }
 
@@ -504,13 +511,26 @@ public final class StorageEngine implements AutoCloseable {
      * time.
      */
     public long count(MapId map, Key from, @Nullable Key to, long nowMicros) {
+        requireRange(from, to);
+        if (from.equals(to)) {
+            return 0;
+        }
         long count = 0;
-        try (CellCursor cursor = scan(map, from, to)) {
+        try (SkippingCursor cursor = scanLive(map, new KeySpan(from, to), KeyOrder.ASCENDING, nowMicros)) {
             while (cursor.next()) {
-                count += cursor.record().isLive(nowMicros) ? 1 : 0;
+                count += cursor.isLive() ? 1 : 0;
             }
         }
         return count;
+    }
+
+    /**
+     * Walks the keys of a span, as they are stored or in reverse, for a caller that wants the cells that are live at a
+     * wall time. The cursor leaves out runs of dead cells that an earlier one has walked.
+     */
+    public SkippingCursor scanLive(MapId map, KeySpan span, KeyOrder order, long nowMicros) {
+        ensureOpen();
+        return require(map).scanLive(span, order, nowMicros);
     }
 
     /** As {@link #scan}, the greatest key first. */

@@ -13,6 +13,7 @@ import io.kvmesh.model.Key;
 import io.kvmesh.model.KeyOrder;
 import io.kvmesh.model.KeySpan;
 import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.MapId;
 import io.kvmesh.model.Mutation;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
@@ -33,8 +34,11 @@ import java.util.BitSet;
 import java.util.HexFormat;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
 
 class RangeRequestTest {
     private static final MapDescriptor MAP = MapDescriptor.of("places", "long.1", "kryo.1");
@@ -121,6 +125,60 @@ class RangeRequestTest {
         }
     }
 
+    /** Large expired values reach the bound of a page with few writes. Each case has a map that no scan has seen. */
+    @ParameterizedTest
+    @EnumSource(KeyOrder.class)
+    @Tag("slow")
+    void deadCellsEndPagesAndCountsEarlyExceptCountsOfVersion5(KeyOrder order, @TempDir Path directory) {
+        StorageConfig config = new StorageConfig(
+                directory, PARTITIONS, Durability.PERIODIC, 1_000_000_000, 256 << 20, 16 << 20, 4_096, 1 << 20);
+        BitSet all = new BitSet();
+        all.set(0, PARTITIONS);
+        RangeRequest request = new RangeRequest(all, KeySpan.ALL, order, Want.KEYS, 10, 1_000, NOW);
+        try (ThreadScheduler scheduler = new ThreadScheduler("test");
+                StorageEngine engine = StorageEngine.open(
+                        config, new DiskFileSystem(), new SystemClock(), scheduler, RandomSource.seeded(1))) {
+            MapId map = withExpired(engine, "pages");
+            ScanPage first = request.read(engine, map);
+            assertThat(first.next()).isNotNull();
+            List<KeyedCell> found = new ArrayList<>(first.cells());
+            for (Key next = first.next(); next != null; ) {
+                KeySpan rest = order.startingAt(KeySpan.ALL, next);
+                ScanPage page = new RangeRequest(all, rest, order, Want.KEYS, 10, 1_000, NOW).read(engine, map);
+                found.addAll(page.cells());
+                next = page.next();
+            }
+            assertThat(found)
+                    .extracting(cell -> cell.cell().version().timestampMicros())
+                    .containsExactlyElementsOf(
+                            order == KeyOrder.ASCENDING ? List.of(1L, 5_001L, 10_001L) : List.of(10_001L, 5_001L, 1L));
+
+            ScanRequest counting = order == KeyOrder.ASCENDING
+                    ? new SpanRequest(KeySpan.ALL, Want.COUNT, ScanRequest.COUNT_UNBOUNDED, NOW)
+                    : new RangeRequest(all, KeySpan.ALL, order, Want.COUNT, ScanRequest.COUNT_UNBOUNDED, 1, NOW);
+            assertThat(counting.before(null, Want.COUNT)
+                            .read(engine, withExpired(engine, "bounded"))
+                            .next())
+                    .isNotNull();
+            ScanPage whole = counting.read(engine, withExpired(engine, "unbounded"));
+            assertThat(whole.next()).isNull();
+            assertThat(whole.count()).isEqualTo(3);
+        }
+    }
+
+    private static MapId withExpired(StorageEngine engine, String name) {
+        MapDescriptor map = MapDescriptor.of(name, "long.1", "kryo.1");
+        engine.createMap(map);
+        Partitioner partitioner = new Partitioner(PARTITIONS);
+        byte[] value = new byte[4_000];
+        for (int i = 0; i <= 10_000; i++) {
+            Cell cell = Cell.expiring(value, new Version(i + 1, new NodeId(7)), i % 5_000 == 0 ? NOW + 1 : NOW);
+            engine.write(
+                    new Mutation(map.id(), partitioner.key(new byte[] {(byte) (i >> 8), (byte) i}), cell), WRITTEN);
+        }
+        return map.id();
+    }
+
     private static List<KeyedCell> write(StorageEngine engine, RandomSource random) {
         List<KeyedCell> live = new ArrayList<>();
         Partitioner partitioner = new Partitioner(PARTITIONS);
@@ -171,8 +229,14 @@ class RangeRequestTest {
         assertThat(page.cells().stream().map(KeyedCell::key))
                 .containsExactlyElementsOf(
                         asked.stream().limit(size).map(KeyedCell::key).toList());
-        assertThat(page.next())
-                .isEqualTo(size == asked.size() ? null : asked.get(size).key());
+        // The next page may begin at a deleted key, but not behind a live one.
+        Key next = page.next();
+        if (next == null) {
+            assertThat(size).isEqualTo(asked.size());
+        } else {
+            assertThat(asked.stream().filter(cell -> request.order().compare(cell.key(), next) < 0))
+                    .hasSize(size);
+        }
         int bytes = page.cells().stream().mapToInt(PageMessages::recordBytes).sum();
         int lastBytes = size == 0 ? 0 : PageMessages.recordBytes(page.cells().get(size - 1));
         assertThat(size).isLessThanOrEqualTo(request.recordsMax());

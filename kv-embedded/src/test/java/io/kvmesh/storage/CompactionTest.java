@@ -11,6 +11,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.kvmesh.api.Compaction;
 import io.kvmesh.api.CorruptDataException;
 import io.kvmesh.api.Durability;
+import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.Version;
@@ -27,6 +28,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Random;
 import java.util.TreeMap;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.assertj.core.api.Assertions;
 import org.jspecify.annotations.Nullable;
@@ -183,6 +185,89 @@ class CompactionTest {
         clock.micros += 10 * GRACE_MICROS;
         fill(engine, 3);
         assertThat(stored(engine, "berlin")).isNull();
+        engine.close();
+    }
+
+    /** A tombstone and a value without expiry keep the table's properties from telling how much has expired. */
+    @ParameterizedTest
+    @CsvSource({"SIZE_TIERED, 90, 0", "LEVELED, 90, 0", "TIME_WINDOW, 90, 0", "SIZE_TIERED, 35, 10", "LEVELED, 5, -1"})
+    void expiredValuesGiveTheirSpaceBackWithoutRepair(Compaction.Strategy strategy, int expiring, int dueMinutes) {
+        StorageEngine engine = open();
+        engine.chooseCompaction(
+                CITIES.id(),
+                switch (strategy) {
+                    case SIZE_TIERED -> Compaction.sizeTiered();
+                    case LEVELED -> Compaction.leveled();
+                    case TIME_WINDOW -> Compaction.timeWindow(Duration.ofDays(1));
+                });
+        write(engine, "deleted", tombstone(10));
+        Version version = new Version(50, StorageFixture.NODE);
+        for (int i = 0; i < 100; i++) {
+            byte[] value = new byte[1_000];
+            new Random(i).nextBytes(value);
+            write(engine, "city" + i, Cell.expiring(value, version, i < expiring ? clock.micros + 5 : Cell.NEVER));
+        }
+        flush(engine);
+        long bytes = engine.info().disk().sstableBytes();
+        for (int minutes = 0; minutes <= 20; minutes += 10) {
+            clock.micros += minutes == 0 ? 5 : TimeUnit.MINUTES.toMicros(10);
+            engine.compact();
+            fixture.scheduler.runOffered();
+            assertThat(engine.info().compactions().finishedCount())
+                    .isEqualTo(dueMinutes >= 0 && minutes >= dueMinutes ? 1 : 0);
+        }
+        if (dueMinutes >= 0) {
+            assertThat(engine.info().disk().sstableBytes()).isLessThan(bytes - expiring * 900L);
+            assertThat(stored(engine, "city0")).isEqualTo(Cell.tombstone(version));
+        }
+        assertThat(text(engine, "city99")).isNotNull();
+        engine.close();
+    }
+
+    @Test
+    void expiredValuesAreRewrittenOnADiskWithoutRoomForTheirTable() {
+        StorageEngine engine = open();
+        Version version = new Version(50, StorageFixture.NODE);
+        for (int i = 0; i < 100; i++) {
+            byte[] value = new byte[1_000];
+            new Random(i).nextBytes(value);
+            write(engine, "city" + i, Cell.expiring(value, version, clock.micros + 5));
+        }
+        flush(engine);
+        fixture.files.limitUsable(2 * 1024 * 1024 + MEMTABLE_BYTES + 20_000);
+        clock.micros += 5;
+        engine.compact();
+        fixture.scheduler.runOffered();
+        assertThat(engine.info().disk().sstableBytes()).isLessThan(10_000);
+        engine.close();
+    }
+
+    @Test
+    void aClockThatIsAheadAtTheStartDestroysNoValue() {
+        StorageEngine engine = open();
+        write(engine, "berlin", Cell.expiring(new byte[1_000], new Version(50, StorageFixture.NODE), clock.micros + 5));
+        flush(engine);
+        engine.close();
+        clock.micros += 10;
+        StorageEngine reopened = open();
+        fixture.scheduler.runOffered();
+        assertThat(text(reopened, "berlin")).isNotNull();
+        reopened.close();
+    }
+
+    @Test
+    void aCompactionThatFindsTheStoreClosedDoesNotCountAsFailed() {
+        StorageEngine engine = open();
+        for (int round = 0; round < 4; round++) {
+            writeRound(engine, round, 40);
+            engine.flush();
+        }
+        engine.repairedUntil((map, first, last) -> {
+            throw new StoreClosedException("the store was closed");
+        });
+        fixture.scheduler.runOffered();
+        assertThat(engine.info().compactions().failedCount()).isZero();
+        assertThat(engine.info().disk().sstableCount()).isEqualTo(4);
         engine.close();
     }
 

@@ -356,6 +356,8 @@ public final class CompactionPicker {
             DELETED,
             /** Newer records in some of them hide much of the others. */
             OVERWRITTEN,
+            /** Expired values take much of it. They become tombstones. */
+            EXPIRED_VALUES,
             /** Somebody has asked for it. */
             ASKED,
             /** It has partitions that are given up. */
