@@ -28,8 +28,8 @@ import org.jspecify.annotations.Nullable;
  *   <li>The nearest replica sends what it has, up to a size.
  *   <li>The others that the level asks for tell how many keys they have there, and a hash of all versions. As a rule
  *       that is the same, and the page is done.
- *   <li>If not, or if dead cells have ended a count early, all list their versions. Keys of which these differ are <em>doubtful</em>, and are to be read one by
- *       one.
+ *   <li>If not, or if dead cells have ended a count early, all list their versions. Keys of which these differ are
+ *       <em>doubtful</em>, and are to be read one by one.
  * </ol>
  */
 final class PageLoad extends Signal {

@@ -34,8 +34,8 @@ import org.slf4j.LoggerFactory;
  *   <li>Whoever asks a second time within the process is refused before the file is opened. The locks held are listed
  *       among the system properties, as these are common to all class loaders, each of which may have this class.
  *   <li>When something else in the process has read the file, another process can take the lock. So the holder writes
- *       its process id into the file, and a newcomer gives up if {@link OpenFiles} shows that the holder is still there.
- *   <li>Not every newcomer can see the holder's process. So the holder takes the lock again whenever it checks the file.
+ *       its process id into the file, and a newcomer gives up if {@link OpenFiles} still finds the holder.
+ *   <li>Not every newcomer can see the holder's process. So the holder renews the lock when it checks the file.
  *   <li>A newcomer may still get in between. So each holder writes a random number into the file, and sees there,
  *       through memory, when another one has done so.
  * </ol>
