@@ -78,7 +78,7 @@ public abstract class KvSettings<B extends KvSettings<B>> {
     double suspicionThreshold = 8.0;
     int keyBytesMax = 64 * 1024;
     int valueBytesMax = 1024 * 1024;
-    long memtableBytes = 64L * 1024 * 1024;
+    long memtableBytes = HeapShare.atMost(64L << 20, 8);
     Duration gcGrace = Duration.ofDays(10);
     Duration hintWindow = Duration.ofHours(3);
     boolean sloppyQuorum;
@@ -93,8 +93,8 @@ public abstract class KvSettings<B extends KvSettings<B>> {
     long compactionBytesPerSecond;
     int logSegmentBytes = 16 * 1024 * 1024;
     int blockBytes = 4 * 1024;
-    long blockCacheBytes = 32L * 1024 * 1024;
-    long cacheBytes = 32L * 1024 * 1024;
+    long blockCacheBytes = HeapShare.atMost(32L << 20, 16);
+    long cacheBytes = HeapShare.atMost(32L << 20, 16);
     Duration readLease = Duration.ZERO;
     boolean openDamaged;
     int inFlightPerPeerMax = 1_000;
@@ -500,7 +500,7 @@ public abstract class KvSettings<B extends KvSettings<B>> {
     /**
      * How much memory the memtables of all maps may take together before the largest of them is flushed to disk.
      * Writes go on meanwhile: they are slowed down beyond twice that much, and refused at four times (less than 16 KiB
-     * count as that for both). Default 64 MiB.
+     * count as that for both). Default 64 MiB. In a heap of less than 512 MiB it is an eighth of the heap.
      */
     public B memtableBytes(long value) {
         memtableBytes = value;
@@ -522,7 +522,10 @@ public abstract class KvSettings<B extends KvSettings<B>> {
         return self();
     }
 
-    /** How much memory the cache of SSTable blocks may take; 0 for none. Default 32 MiB. */
+    /**
+     * How much memory the cache of SSTable blocks may take; 0 for none. Default 32 MiB. In a heap of less than 512 MiB
+     * it is a sixteenth of the heap.
+     */
     public B blockCacheBytes(long value) {
         blockCacheBytes = value;
         return self();
@@ -531,7 +534,8 @@ public abstract class KvSettings<B extends KvSettings<B>> {
     /**
      * How much memory the values of hot keys may take, of all maps together and roughly; 0 for none. Default 32 MiB. A
      * store that is alone always uses this cache. A member uses it for {@link MapSpec#cache} and {@link #readLease}.
-     * The list of keys that it has leased to others takes up to a quarter more.
+     * The list of keys that it has leased to others takes up to a quarter more. In a heap of less than 512 MiB the
+     * default is a sixteenth of the heap.
      */
     public B cacheBytes(long value) {
         cacheBytes = value;
