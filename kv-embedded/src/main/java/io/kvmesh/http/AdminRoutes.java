@@ -5,6 +5,7 @@ import io.kvmesh.api.Health;
 import io.kvmesh.api.HotKey;
 import io.kvmesh.api.HttpRole;
 import io.kvmesh.api.KvConfig;
+import io.kvmesh.api.MapSpecMismatchException;
 import io.kvmesh.api.MemberInfo;
 import io.kvmesh.api.MemberStanding;
 import io.kvmesh.api.MemberState;
@@ -32,20 +33,20 @@ import org.jspecify.annotations.Nullable;
 
 /** The paths by which operators look at a member and act on it. Safe for any thread. */
 final class AdminRoutes {
-    private static final String BASE = "/api/v1/admin/";
+    static final String BASE = "/api/v1/admin/";
 
     private final Node node;
     private final Admin admin;
     private final KvConfig config;
-    private final EntryRoutes entries;
+    private final ServedMaps maps;
     private final Tasks tasks;
     private final Instant opened = Instant.now();
 
-    AdminRoutes(Node node, KvConfig config, EntryRoutes entries, Tasks tasks) {
+    AdminRoutes(Node node, KvConfig config, ServedMaps maps, Tasks tasks) {
         this.node = node;
         this.admin = node.admin();
         this.config = config;
-        this.entries = entries;
+        this.maps = maps;
         this.tasks = tasks;
     }
 
@@ -54,7 +55,17 @@ final class AdminRoutes {
                 Route.get("/metrics", this::metrics),
                 Route.get("/health", request -> request.answer(200, health())),
                 view("status", this::status),
-                view("ring", () -> Json.object("ring", admin.ring(), "members", members(), "streams", admin.streams())),
+                view(
+                        "ring",
+                        () -> Json.object(
+                                "ring",
+                                admin.ring(),
+                                "members",
+                                members(),
+                                "streams",
+                                admin.streams(),
+                                "replication",
+                                config.replication())),
                 view("info", this::info),
                 view("hints", admin::hints),
                 view("history", () -> Json.object("points", node.monitor().history())),
@@ -70,6 +81,8 @@ final class AdminRoutes {
                 Route.get(BASE + "explain", this::explain, "map", "key"),
                 act("repair", this::repair, "map", "partition"),
                 act("compact", this::compact, "map"),
+                act("clear", this::clear, "map"),
+                act("drop", this::drop, "map"),
                 act("decommission", this::decommission),
                 act("remove", this::remove, "member"),
                 act("replace", this::replace, "member", "successor"),
@@ -92,7 +105,7 @@ final class AdminRoutes {
 
     private Answer metrics(Request request) {
         byte[] text = MetricList.prometheusText(admin.metrics()).getBytes(StandardCharsets.UTF_8);
-        return new Answer(200, "text/plain; version=0.0.4; charset=utf-8", text, List.of());
+        return new Answer(200, "text/plain; version=0.0.4; charset=utf-8", text);
     }
 
     private Map<String, @Nullable Object> health() {
@@ -100,6 +113,8 @@ final class AdminRoutes {
         return Json.object(
                 "status",
                 health.status(),
+                "available",
+                health.available(),
                 "problems",
                 health.problems(),
                 "alerts",
@@ -156,8 +171,11 @@ final class AdminRoutes {
     }
 
     private Answer explain(Request request) {
-        PlainMap<?, ?> map = entries.mapOf(request);
-        Object key = map.typedKey(entries.plainKey(map, request.required("key")));
+        PlainMap<?, ?> map = maps.find(request);
+        if (map == null) {
+            throw ServedMaps.noSuchMap(ServedMaps.OWN_MAP);
+        }
+        Object key = map.typedKey(ServedMaps.plainKey(request, map, request.required("key")));
         Map<String, @Nullable Object> fields = Json.object("map", map.name(), "key", map.plainKey(key));
         fields.putAll(Json.fieldsOf(admin.explain(map.name(), key)));
         return request.answer(200, fields);
@@ -187,9 +205,9 @@ final class AdminRoutes {
         return task -> {
             admin.flush();
             long beforeBytes = admin.storage().disk().sstableBytes();
-            List<String> maps = only == null ? stored : List.of(only);
-            for (String map : maps) {
-                task.tell(() -> "merging map '" + map + "', " + (maps.indexOf(map) + 1) + " of " + maps.size());
+            List<String> names = only == null ? stored : List.of(only);
+            for (String map : names) {
+                task.tell(() -> "merging map '" + map + "', " + (names.indexOf(map) + 1) + " of " + names.size());
                 admin.compact(map);
             }
             return Json.object(
@@ -198,6 +216,38 @@ final class AdminRoutes {
                     "table_bytes",
                     admin.storage().disk().sstableBytes());
         };
+    }
+
+    private Function<Task, @Nullable Object> clear(Fields body) {
+        PlainMap<?, ?> map = writableMap(body.requiredText("map"));
+        return task -> {
+            task.tell(() -> "deleting the entries of map '" + map.name() + "'");
+            map.clear();
+            return Json.object("map", map.name());
+        };
+    }
+
+    private Function<Task, @Nullable Object> drop(Fields body) {
+        String name = body.requiredText("map");
+        try {
+            writableMap(name);
+        } catch (MapSpecMismatchException e) {
+            // The map exists, and dropping it needs none of the classes that this member lacks.
+        }
+        return task -> {
+            task.tell(() -> "dropping map '" + name + "'");
+            node.drop(name);
+            return Json.object("map", name);
+        };
+    }
+
+    private PlainMap<?, ?> writableMap(String name) {
+        PlainMap<?, ?> map = node.plainMap(name);
+        if (map == null) {
+            throw ServedMaps.noSuchMap(name);
+        }
+        map.requireWritable();
+        return map;
     }
 
     private Function<Task, @Nullable Object> decommission(Fields body) {
@@ -289,6 +339,7 @@ final class AdminRoutes {
     }
 
     private Answer deleteSnapshot(Request request) {
+        request.fields();
         String name = request.required("name");
         if (!admin.snapshots().contains(name)) {
             throw new HttpFailure(

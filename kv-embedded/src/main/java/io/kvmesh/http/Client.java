@@ -18,6 +18,6 @@ interface Client {
     /** From now on the client waits for the store. */
     void stopAwaiting();
 
-    /** Takes so much more memory for the present request; false if there is none. */
-    boolean reserve(long bytes);
+    /** The memory of the present request. */
+    MemoryBudget.Account memory();
 }

@@ -26,6 +26,7 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
@@ -46,6 +47,8 @@ import org.slf4j.LoggerFactory;
  *   <li>A client that is waited for longer than the timeout is cut off.
  *   <li>When threads, memory or connections run out, the client goes that has kept the server waiting longest. So slow
  *       clients displace each other, and not those that are quick.
+ *   <li>A connection that gets no thread soon goes to the triage, which has a few threads of its own. It answers
+ *       probes, and puts every other request back in line.
  * </ol>
  */
 final class Connections implements AutoCloseable {
@@ -64,13 +67,24 @@ final class Connections implements AutoCloseable {
 
     private static final long NOT_AWAITED = Long.MIN_VALUE;
 
-    /** What a request may take without asking. The number of threads bounds the sum. */
-    private static final long FREE_BYTES = 256 << 10;
+    /** A client that holds memory which another request waits for is displaced when it is waited for so long. */
+    private static final long MEMORY_STALL_NANOS = 20 * STALL_NANOS;
+
+    /** So much of a refused body is read and discarded, with pauses of at most so long. */
+    private static final long DRAINED_BYTES_MIN = 32 << 20;
+
+    private static final int DRAIN_MILLIS = 1_000;
+
+    private static final int TRIAGE_THREADS = 16;
+
+    /** While all threads are busy, so many connections beyond the limit stay until the triage has seen them. */
+    private static final int TRIAGE_CONNECTIONS = 128;
 
     private static final int BACKLOG = 1_024;
 
     private final HttpLimits limits;
     private final @Nullable SSLContext tls;
+    private final MemoryBudget budget;
     private final Json json;
     private final Function<Request, Answer> handler;
     private final ServerSocketChannel listening;
@@ -78,26 +92,24 @@ final class Connections implements AutoCloseable {
     private final Selector selector;
     private final ExecutorService threads;
     private final Set<Connection> open = ConcurrentHashMap.newKeySet();
-    private final Set<Connection> served = ConcurrentHashMap.newKeySet();
     private final Queue<Connection> becameIdle = new ConcurrentLinkedQueue<>();
-
-    /** Those that wait for a thread. Changed under the monitor, as the next two are. */
-    private final Queue<Connection> ready = new ConcurrentLinkedQueue<>();
-
-    private int busyThreads;
-    private long reservedBytes;
+    private final Pool workers;
+    private final Pool triage;
 
     /** Since when each is idle, the eldest first. Confined to the watching thread. */
     private final Map<Connection, Long> idle = new LinkedHashMap<>();
 
-    private final Patience patience = new Patience(System.nanoTime());
     private final CountDownLatch ended = new CountDownLatch(1);
     private volatile boolean closed;
 
     /** Listens, but accepts only from {@link #start} on. */
-    Connections(HttpConfig config, Json json, Function<Request, Answer> handler) throws IOException {
+    Connections(HttpConfig config, MemoryBudget budget, Json json, Function<Request, Answer> handler)
+            throws IOException {
         this.limits = config.limits();
         this.tls = config.tls().orElse(null);
+        this.budget = budget;
+        this.workers = new Pool(limits.threads(), Connection::serve);
+        this.triage = new Pool(TRIAGE_THREADS, Connection::serveProbe);
         this.json = json;
         this.handler = handler;
         listening = ServerSocketChannel.open();
@@ -166,7 +178,7 @@ final class Connections implements AutoCloseable {
     }
 
     private void watchOnce() throws IOException {
-        selector.select(served.isEmpty() && ready.isEmpty() ? 10 * LOOK_MILLIS : LOOK_MILLIS);
+        selector.select(workers.isIdle() && triage.isIdle() ? 10 * LOOK_MILLIS : LOOK_MILLIS);
         // Only after a selection, which ends the registration that they had before.
         for (Connection connection = becameIdle.poll(); connection != null; connection = becameIdle.poll()) {
             watchIdle(connection);
@@ -177,10 +189,12 @@ final class Connections implements AutoCloseable {
             if (key.attachment() instanceof Connection connection) {
                 key.cancel();
                 idle.remove(connection);
-                dispatch(connection);
+                connection.readySinceNanos = System.nanoTime();
+                workers.dispatch(connection);
             }
         }
         cutOffLate(System.nanoTime());
+        sendToTriage(System.nanoTime());
         // Last, and a few at a time: when it fails, all else is done, and a flood starves nobody.
         boolean more = keys.stream().anyMatch(key -> key.attachment() == null);
         for (int i = 0; more && i < 64; i++) {
@@ -196,7 +210,8 @@ final class Connections implements AutoCloseable {
         Connection connection = new Connection(channel);
         open.add(connection);
         watchIdle(connection);
-        if (open.size() > limits.connections() && !idle.isEmpty()) {
+        int spare = workers.isFull() ? TRIAGE_CONNECTIONS : 0;
+        if (open.size() - spare > limits.connections() && !idle.isEmpty()) {
             closeIdle(idle.keySet().iterator().next());
         }
         return true;
@@ -224,15 +239,32 @@ final class Connections implements AutoCloseable {
             }
             closeIdle(eldest.getKey());
         }
-        stalled(limits.timeout().toNanos()).forEach(Connection::close);
-        makeRoom(nowNanos);
+        triage.cutOffStalled(triage.patience.look(nowNanos));
+        long patienceNanos = workers.patience.look(nowNanos);
+        workers.cutOffStalled(patienceNanos);
+        freeMemory(Math.max(patienceNanos, MEMORY_STALL_NANOS));
     }
 
-    /** Frees threads for the connections that wait. */
-    private void makeRoom(long nowNanos) {
-        long patienceNanos = patience.look(nowNanos);
-        if (!ready.isEmpty()) {
-            stalled(patienceNanos).stream().limit(ready.size()).forEach(Connection::close);
+    private void freeMemory(long patienceNanos) {
+        long missingBytes = budget.missingBytes();
+        if (missingBytes > 0) {
+            for (Connection slow : workers.stalled(patienceNanos)) {
+                long heldBytes = slow.memory.heldBytes();
+                if (missingBytes > 0 && heldBytes > 0) {
+                    slow.close();
+                    missingBytes -= heldBytes;
+                }
+            }
+        }
+    }
+
+    private void sendToTriage(long nowNanos) {
+        for (Connection connection : workers.ready) {
+            if (!connection.isTriaged
+                    && nowNanos - connection.readySinceNanos > STALL_NANOS
+                    && workers.ready.remove(connection)) {
+                triage.dispatch(connection);
+            }
         }
     }
 
@@ -271,88 +303,108 @@ final class Connections implements AutoCloseable {
         }
     }
 
-    /** The connections whose clients have been waited for so long, the longest first. */
-    private List<Connection> stalled(long nanos) {
-        long nowNanos = System.nanoTime();
-        List<Map.Entry<Long, Connection>> found = new ArrayList<>();
-        for (Connection connection : served) {
-            long since = connection.awaitedSinceNanos;
-            if (since != NOT_AWAITED && nowNanos - since > nanos && connection.channel.isOpen()) {
-                found.add(Map.entry(since - nowNanos, connection));
+    /** What a thread does with a connection. Returns whether that stays open. */
+    private interface Service {
+        boolean serve(Connection connection) throws IOException;
+    }
+
+    /** Some threads, and the connections that wait for them. Guarded by its own monitor. */
+    private final class Pool {
+        final Queue<Connection> ready = new ConcurrentLinkedQueue<>();
+        final Patience patience = new Patience(System.nanoTime());
+
+        private final Set<Connection> served = ConcurrentHashMap.newKeySet();
+        private final int threadsMax;
+        private final Service service;
+        private int busyThreads;
+
+        Pool(int threadsMax, Service service) {
+            this.threadsMax = threadsMax;
+            this.service = service;
+        }
+
+        synchronized boolean isIdle() {
+            return busyThreads == 0;
+        }
+
+        synchronized boolean isFull() {
+            return busyThreads == threadsMax;
+        }
+
+        synchronized void dispatch(Connection connection) {
+            ready.add(connection);
+            if (busyThreads < threadsMax) {
+                threads.execute(this::work);
+                busyThreads++;
             }
         }
-        return found.stream()
-                .sorted(Map.Entry.comparingByKey())
-                .map(Map.Entry::getValue)
-                .toList();
-    }
 
-    private synchronized void dispatch(Connection connection) {
-        ready.add(connection);
-        if (busyThreads < limits.threads()) {
-            threads.execute(this::work);
-            busyThreads++;
+        private synchronized @Nullable Connection next() {
+            Connection connection = ready.poll();
+            patience.taken(System.nanoTime());
+            busyThreads -= connection == null ? 1 : 0;
+            return connection;
         }
-    }
 
-    private synchronized @Nullable Connection next() {
-        Connection connection = ready.poll();
-        patience.taken(System.nanoTime());
-        busyThreads -= connection == null ? 1 : 0;
-        return connection;
-    }
-
-    private void work() {
-        for (Connection connection = next(); connection != null; connection = next()) {
-            boolean staysOpen = false;
-            try {
-                served.add(connection);
-                staysOpen = connection.serve();
-            } catch (IOException e) {
-                // Clients leave at any time.
-            } catch (RuntimeException | Error e) {
-                report(e);
-            } finally {
-                connection.stopAwaiting();
-                served.remove(connection);
-                release(connection);
+        private void work() {
+            for (Connection connection = next(); connection != null; connection = next()) {
+                boolean staysOpen = false;
+                try {
+                    served.add(connection);
+                    staysOpen = service.serve(connection);
+                } catch (IOException e) {
+                    // Clients leave at any time.
+                } catch (RuntimeException | Error e) {
+                    report(e);
+                } finally {
+                    connection.stopAwaiting();
+                    served.remove(connection);
+                    connection.memory.release();
+                }
+                handOn(connection, staysOpen);
             }
-            handOn(connection, staysOpen);
+        }
+
+        /** Closes the connections that are past the timeout, and frees threads for those that wait. */
+        void cutOffStalled(long patienceNanos) {
+            stalled(limits.timeout().toNanos()).forEach(Connection::close);
+            if (!ready.isEmpty()) {
+                stalled(patienceNanos).stream().limit(ready.size()).forEach(Connection::close);
+            }
+        }
+
+        /** The connections whose clients have been waited for so long, the longest first. */
+        List<Connection> stalled(long nanos) {
+            long nowNanos = System.nanoTime();
+            List<Map.Entry<Long, Connection>> found = new ArrayList<>();
+            for (Connection connection : served) {
+                long since = connection.awaitedSinceNanos;
+                if (since != NOT_AWAITED && nowNanos - since > nanos && connection.channel.isOpen()) {
+                    found.add(Map.entry(since - nowNanos, connection));
+                }
+            }
+            return found.stream()
+                    .sorted(Map.Entry.comparingByKey())
+                    .map(Map.Entry::getValue)
+                    .toList();
         }
     }
 
     private void handOn(Connection connection, boolean staysOpen) {
         if (!staysOpen || closed) {
             connection.close();
-        } else if (connection.wire != null) {
-            // This thread asks for the next one at once.
-            ready.add(connection);
-        } else {
+        } else if (connection.wire == null) {
             becameIdle.add(connection);
             selector.wakeup();
-        }
-    }
-
-    private synchronized boolean reserve(Connection connection, long bytes) {
-        if (reservedBytes + bytes > limits.memoryBytes() && connection.countedBytes + bytes <= limits.memoryBytes()) {
-            for (Connection slow : stalled(STALL_NANOS)) {
-                if (slow.countedBytes > 0 && !slow.equals(connection) && reservedBytes + bytes > limits.memoryBytes()) {
-                    slow.close();
-                    release(slow);
-                }
+        } else {
+            connection.readySinceNanos = System.nanoTime();
+            try {
+                workers.dispatch(connection);
+            } catch (RejectedExecutionException e) {
+                // The port was closed just now.
+                connection.close();
             }
         }
-        if (reservedBytes + bytes > limits.memoryBytes()) {
-            return false;
-        }
-        reservedBytes += bytes;
-        connection.countedBytes += bytes;
-        return true;
-    }
-
-    private synchronized void release(Connection connection) {
-        reservedBytes -= connection.countedBytes;
-        connection.countedBytes = 0;
     }
 
     /** Closes the port and all connections. Idempotent. */
@@ -379,8 +431,12 @@ final class Connections implements AutoCloseable {
         final SocketChannel channel;
         volatile long awaitedSinceNanos = NOT_AWAITED;
 
-        /** Its part of {@link #reservedBytes}. */
-        long countedBytes;
+        volatile long readySinceNanos;
+
+        /** Whether the next request is known to be no probe. */
+        volatile boolean isTriaged;
+
+        final MemoryBudget.Account memory = budget.newAccount();
 
         /** Null while nothing that was read waits. */
         @Nullable
@@ -391,9 +447,6 @@ final class Connections implements AutoCloseable {
         private OutputStream out = OutputStream.nullOutputStream();
         private boolean isBegun;
 
-        /** What the present request may take before it asks again. */
-        private long creditBytes;
-
         Connection(SocketChannel channel) {
             this.channel = channel;
             this.socket = channel.socket();
@@ -401,28 +454,62 @@ final class Connections implements AutoCloseable {
 
         /** Serves requests until the connection is idle, or others wait. Returns whether it stays open. */
         boolean serve() throws IOException {
+            Wire present = resume();
+            while (present.hasInput() || linger(present)) {
+                if (!serveOne(present)) {
+                    return false;
+                }
+                if (!workers.ready.isEmpty()) {
+                    keepIfPending(present);
+                    break;
+                }
+            }
+            return true;
+        }
+
+        /** Serves the next request if it is a probe. Returns whether the connection stays open. */
+        boolean serveProbe() throws IOException {
+            Wire present = resume();
+            boolean isPipelined = present.hasInput();
+            if (!isPipelined && !linger(present)) {
+                return true;
+            }
+            if (isPipelined || !present.hasProbe()) {
+                wire = present;
+                isTriaged = true;
+                // The connections beyond the limit were accepted only for the sake of probes.
+                return open.size() <= limits.connections()
+                        || workers.ready.size() + limits.threads() < limits.connections();
+            }
+            if (!serveOne(present)) {
+                return false;
+            }
+            keepIfPending(present);
+            return true;
+        }
+
+        private Wire resume() throws IOException {
             channel.configureBlocking(true);
             if (!isBegun) {
                 begin();
             }
             Wire present = Objects.requireNonNullElseGet(wire, () -> new Wire(this, limits, json));
             wire = null;
-            while (present.hasInput() || linger(present)) {
-                creditBytes = FREE_BYTES;
-                boolean goesOn = present.serve(handler);
-                if (countedBytes > 0) {
-                    release(this);
-                }
-                if (!goesOn) {
-                    finish();
-                    return false;
-                }
-                if (!ready.isEmpty()) {
-                    wire = present.hasInput() || in.available() > 0 ? present : null;
-                    break;
-                }
+            isTriaged = false;
+            return present;
+        }
+
+        private boolean serveOne(Wire present) throws IOException {
+            boolean goesOn = present.serve(handler);
+            memory.release();
+            if (!goesOn) {
+                finish();
             }
-            return true;
+            return goesOn;
+        }
+
+        private void keepIfPending(Wire present) throws IOException {
+            wire = present.hasInput() || in.available() > 0 ? present : null;
         }
 
         private void begin() throws IOException {
@@ -456,8 +543,8 @@ final class Connections implements AutoCloseable {
         private void finish() throws IOException {
             await();
             socket.shutdownOutput();
-            socket.setSoTimeout(LINGER_MILLIS);
-            in.skipNBytes(2L * limits.bodyBytes());
+            socket.setSoTimeout(DRAIN_MILLIS);
+            in.skipNBytes(Math.max(2L * limits.bodyBytes(), DRAINED_BYTES_MIN));
         }
 
         @Override
@@ -486,16 +573,8 @@ final class Connections implements AutoCloseable {
         }
 
         @Override
-        public boolean reserve(long bytes) {
-            if (bytes > creditBytes) {
-                long asked = Math.max(bytes, FREE_BYTES);
-                if (!Connections.this.reserve(this, asked)) {
-                    return false;
-                }
-                creditBytes += asked;
-            }
-            creditBytes -= bytes;
-            return true;
+        public MemoryBudget.Account memory() {
+            return memory;
         }
 
         /** Frees whoever reads or writes. Says no goodbye of TLS, for which it might wait. */

@@ -2,6 +2,8 @@ package io.kvmesh.http;
 
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /** The fields of an object that a client has sent. Immutable. A field that is null counts as missing. */
@@ -16,7 +18,7 @@ final class Fields {
         }
         for (Object name : object.keySet()) {
             if (!names.contains(name)) {
-                throw HttpFailure.bad(what + " has the field '" + name + "'; its fields are " + names);
+                throw HttpFailure.bad(what + " has the field " + Quotes.of(name) + "; its fields are " + names);
             }
         }
         fields = object;
@@ -49,12 +51,29 @@ final class Fields {
         return Boolean.TRUE.equals(typed(name, Boolean.class, "true or false"));
     }
 
+    /** What {@code if_version} or {@code if_not_exists} ask of the present version; null without them. */
+    @Nullable
+    Predicate<@Nullable String> condition() {
+        String wanted = text("if_version");
+        if (wanted != null && flag("if_not_exists")) {
+            throw HttpFailure.bad("if_version and if_not_exists exclude each other");
+        }
+        return wanted == null && !flag("if_not_exists") ? null : version -> Objects.equals(version, wanted);
+    }
+
     private <T> @Nullable T typed(String name, Class<T> type, String wanted) {
         Object value = fields.get(name);
         if (value != null && !type.isInstance(value)) {
-            throw HttpFailure.bad("the field '" + name + "' must be " + wanted + ", not "
-                    + (value instanceof String ? "the text '" + value + "'" : value));
+            throw HttpFailure.bad("the field '" + name + "' must be " + wanted + ", not " + shown(value));
         }
         return type.cast(value);
+    }
+
+    /** A short description of a value for an error message. */
+    static String shown(@Nullable Object value) {
+        if (value instanceof Map<?, ?> || value instanceof List<?>) {
+            return value instanceof List<?> ? "a list" : "an object";
+        }
+        return value instanceof String ? "the text " + Quotes.of(value) : Quotes.of(value);
     }
 }

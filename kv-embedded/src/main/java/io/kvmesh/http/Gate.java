@@ -27,13 +27,17 @@ final class Gate {
     private static final Pattern LOOPBACK_HOST = Pattern.compile(
             "(localhost|127(\\.\\d{1,3}){3}|\\[::1]|\\[0:0:0:0:0:0:0:1])(:\\d{1,5})?", Pattern.CASE_INSENSITIVE);
 
+    /** The headers that proxies, load balancers and sidecars add. */
+    private static final Pattern OF_PROXY = Pattern.compile(
+            "via|(x-)?forwarded(-.*)?|x-(envoy|original)-.*|.*-(real|client|connecting)-ip", Pattern.CASE_INSENSITIVE);
+
     private final boolean isSecure;
     private final List<Known> tokens;
 
     /** Who asks. */
     record Caller(String name, HttpRole role) {
-        /** Of the paths that are open to all. */
-        static final Caller PROBE = new Caller("a probe", HttpRole.READ);
+        /** A client that has not been admitted. */
+        static final Caller UNKNOWN = new Caller("an unknown client", HttpRole.READ);
 
         static final Caller LOCAL = new Caller("a local client", HttpRole.ADMIN);
 
@@ -64,12 +68,16 @@ final class Gate {
         String host = Objects.requireNonNullElse(request.header("Host"), "");
         refuseOtherSites(request, host);
         if (!tokens.isEmpty()) {
+            if (request.repeats("Host")) {
+                throw HttpFailure.bad("a request has one Host");
+            }
             return holderOf(request.header("Authorization"));
         }
         if (!LOOPBACK_HOST.matcher(host).matches()) {
-            throw forbidden("without tokens the Host must be localhost or 127.0.0.1, not '" + host + "'");
+            throw forbidden("without tokens the Host must be localhost or 127.0.0.1, not " + Quotes.of(host));
         }
-        if (request.header("Forwarded") != null || request.header("X-Forwarded-For") != null) {
+        if (request.headerNames().stream()
+                .anyMatch(name -> OF_PROXY.matcher(name).matches())) {
             throw forbidden("a request that a proxy has forwarded needs a token; set httpToken on this member");
         }
         return Caller.LOCAL;

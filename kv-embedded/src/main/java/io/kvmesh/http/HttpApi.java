@@ -32,7 +32,8 @@ import org.slf4j.LoggerFactory;
  *   <li>The two probes are answered at once, to anybody, also while the store opens and closes.
  *   <li>{@link Gate} says who asks. No body is read before that.
  *   <li>The {@link Route} is found, among those of {@link EntryRoutes}, {@link AdminRoutes} and the pages.
- *   <li>An act of an administrator is logged before it begins.
+ *   <li>A body or a condition that the route would not read is refused.
+ *   <li>An act of an administrator is logged before it begins, and so is its refusal at any of these steps.
  *   <li>Whatever is thrown becomes an {@link HttpFailure}.
  * </ol>
  */
@@ -44,6 +45,12 @@ public final class HttpApi implements AutoCloseable {
     private static final Logger AUDIT = LoggerFactory.getLogger("io.kvmesh.audit");
     private static final long DRAIN_NANOS = TimeUnit.SECONDS.toNanos(2);
     private static final int AUDIT_CHARS_MAX = 1_000;
+    private static final int TEXT_CHARS_MIN = 1 << 20;
+    private static final int AUDIT_PATH_CHARS_MAX = 200;
+
+    /** An act takes names and a path. The bound keeps what tasks and the log hold small. */
+    private static final int ACT_BODY_BYTES_MAX = 64 << 10;
+
     private static final String POLICY =
             "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:;"
                     + " base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
@@ -52,6 +59,7 @@ public final class HttpApi implements AutoCloseable {
     private final HttpConfig http;
     private final Json json = new Json();
     private final Gate gate;
+    private final long textCharsMax;
     private final Connections connections;
     private final AtomicInteger underWay = new AtomicInteger();
 
@@ -66,16 +74,21 @@ public final class HttpApi implements AutoCloseable {
         this.config = config;
         this.http = config.http().orElseThrow();
         this.gate = new Gate(http);
-        this.connections = new Connections(http, json, this::answer);
+        // Base64 in UTF-16, and the digits of a number, take less than three times the stored bytes.
+        this.textCharsMax = Math.max(TEXT_CHARS_MIN, 3L * Math.max(config.keyBytesMax(), config.valueBytesMax()));
+        this.connections =
+                new Connections(http, new MemoryBudget(http.limits(), config.valueBytesMax()), json, this::answer);
     }
 
     /**
      * Opens the port. Until {@link #serve} it answers only the probes.
      *
-     * @throws StoreException if the port cannot be bound
+     * @throws StoreException if the port cannot be bound, or could not answer any request
      */
     public static HttpApi listen(KvConfig config) {
         try {
+            StartupChecks.requireLibraries();
+            config.http().orElseThrow().tls().ifPresent(StartupChecks::requireKey);
             HttpApi api = new HttpApi(config);
             api.connections.start();
             return api;
@@ -90,9 +103,9 @@ public final class HttpApi implements AutoCloseable {
 
     /** From now on all paths are answered. */
     public void serve(Node node) {
-        EntryRoutes entries = new EntryRoutes(node, json);
-        List<Route> routes = new ArrayList<>(entries.routes());
-        routes.addAll(new AdminRoutes(node, config, entries, new Tasks(connections::runApart, () -> closing)).routes());
+        ServedMaps maps = new ServedMaps(node, config);
+        List<Route> routes = new ArrayList<>(new EntryRoutes(node, maps).routes());
+        routes.addAll(new AdminRoutes(node, config, maps, new Tasks(connections::runApart, () -> closing)).routes());
         routes.add(page("/", "console/index.html", "text/html"));
         routes.add(page("/console/console.js", "console/console.js", "text/javascript"));
         routes.add(page("/console/console.css", "console/console.css", "text/css"));
@@ -117,7 +130,7 @@ public final class HttpApi implements AutoCloseable {
     private static Route page(String path, String resource, String type) {
         return Route.get(path, request -> {
             try (InputStream bytes = Objects.requireNonNull(HttpApi.class.getResourceAsStream(resource), resource)) {
-                return new Answer(200, type + "; charset=utf-8", bytes.readAllBytes(), List.of())
+                return new Answer(200, type + "; charset=utf-8", bytes.readAllBytes())
                         .with("Content-Security-Policy", POLICY);
             } catch (IOException e) {
                 throw new UncheckedIOException(e);
@@ -141,10 +154,10 @@ public final class HttpApi implements AutoCloseable {
         } catch (RuntimeException e) {
             HttpFailure failure = HttpFailure.of(e);
             if (failure == null) {
-                LOG.error("The request {} failed", logged(request.method + " " + request.path), e);
+                LOG.error("The request {} failed", actOf(request), e);
                 failure = HttpFailure.internal();
             }
-            Answer answer = request.answer(failure.status, failure.body());
+            Answer answer = refuse(request, failure);
             return switch (failure.status) {
                 case 401 ->
                     answer.with("WWW-Authenticate", "Basic realm=\"KvMesh\"")
@@ -157,24 +170,32 @@ public final class HttpApi implements AutoCloseable {
         }
     }
 
+    private Answer refuse(Request request, HttpFailure failure) {
+        Map<String, @Nullable Object> body = failure.body(request.inputs());
+        boolean isDenied = failure.status == 401 || failure.status == 403;
+        if (request.path.startsWith(AdminRoutes.BASE) && (isDenied || !request.method.equals("GET"))) {
+            AUDIT.warn("{} was refused {}: {}", authorOf(request), actOf(request), logged(body.get("message")));
+        }
+        return request.answer(failure.status, body);
+    }
+
     private Answer dispatch(Request request) {
+        request.requireWellFormed();
         if (request.method.equals("GET") && request.path.equals(LIVE)) {
             return request.answer(200, Json.object("status", "ok"));
         }
         if (request.method.equals("GET") && request.path.equals(READY)) {
             return ready(request);
         }
-        Gate.Caller caller = gate.admit(request);
+        request.admit(gate.admit(request));
         Set<String> allowed = new TreeSet<>();
         for (Route route : requireServing().routes) {
             Map<String, String> parts = route.match(request.path);
             if (parts != null && route.method().equals(request.method)) {
-                request.route(caller, parts, route.query());
-                if (route.role() == HttpRole.ADMIN) {
-                    return audited(route, request);
-                }
-                caller.require(route.role());
-                return route.handler().apply(request);
+                request.caller().require(route.role());
+                request.route(parts, route.query());
+                request.limitTexts(textCharsMax);
+                return request.method.equals("GET") ? read(route, request) : act(route, request);
             }
             if (parts != null) {
                 allowed.add(route.method());
@@ -182,11 +203,13 @@ public final class HttpApi implements AutoCloseable {
         }
         if (allowed.isEmpty()) {
             throw new HttpFailure(
-                    404, "no_such_path", "there is no path " + request.path + "; /openapi.json lists the paths");
+                    404,
+                    "no_such_path",
+                    "there is no path " + Quotes.of(request.path) + "; /openapi.json lists the paths");
         }
-        HttpFailure failure =
-                new HttpFailure(405, "no_such_method", "this path takes " + allowed + ", not " + request.method);
-        return request.answer(failure.status, failure.body()).with("Allow", String.join(", ", allowed));
+        HttpFailure failure = new HttpFailure(
+                405, "no_such_method", "this path takes " + allowed + ", not " + Quotes.of(request.method));
+        return refuse(request, failure).with("Allow", String.join(", ", allowed));
     }
 
     private Serving requireServing() {
@@ -212,22 +235,45 @@ public final class HttpApi implements AutoCloseable {
         return request.answer(200, Json.object("status", "ok"));
     }
 
-    private Answer audited(Route route, Request request) {
-        String who = request.caller().name() + " at " + request.address().getHostAddress();
-        String act = logged(request.method + " " + request.path);
-        try {
-            request.caller().require(HttpRole.ADMIN);
-            AUDIT.info("{} asks for {} with {}", who, act, logged(request.plain()));
-            return route.handler().apply(request);
-        } catch (RuntimeException e) {
-            AUDIT.warn("{} was refused {}: {}", who, act, logged(e.getMessage()));
-            throw e;
+    private static Answer read(Route route, Request request) {
+        if (!request.plain().equals(Map.of())) {
+            throw HttpFailure.bad("a GET takes no body; its parameters go into the query");
         }
+        Preconditions conditions = request.preconditions();
+        Answer answer = route.handler().apply(request);
+        if (!route.hasPreconditions() && !conditions.isRequired(Preconditions.UNVERSIONED)) {
+            throw new HttpFailure(412, "other_version", "this path has no versions that If-Match could name");
+        }
+        if (!route.hasPreconditions() && conditions.isUnwanted(Preconditions.UNVERSIONED)) {
+            return answer.notModified();
+        }
+        // Routes of entries have counted their answers while they made them.
+        request.memory().take(Math.max(0, answer.length() - request.memory().usedBytes()));
+        return answer;
+    }
+
+    private Answer act(Route route, Request request) {
+        if (!request.preconditions().isEmpty() && !route.hasPreconditions()) {
+            throw HttpFailure.bad("this path takes neither If-Match nor If-None-Match;"
+                    + " an operation of a batch has if_version and if_not_exists");
+        }
+        if (route.role() == HttpRole.ADMIN) {
+            request.limitBody(ACT_BODY_BYTES_MAX);
+            AUDIT.info("{} asks for {} with {}", authorOf(request), actOf(request), logged(request.plain()));
+        }
+        return route.handler().apply(request);
+    }
+
+    private static String authorOf(Request request) {
+        return request.caller().name() + " at " + request.address().getHostAddress();
+    }
+
+    private String actOf(Request request) {
+        return json.forLog(Quotes.cut(request.method + " " + request.path, AUDIT_PATH_CHARS_MAX));
     }
 
     private String logged(@Nullable Object value) {
-        String text = json.forLog(value);
-        return text.length() > AUDIT_CHARS_MAX ? text.substring(0, AUDIT_CHARS_MAX) + "..." : text;
+        return Quotes.cut(json.forLog(value), AUDIT_CHARS_MAX);
     }
 
     /** Refuses further requests, and waits a moment for those that are being served. */

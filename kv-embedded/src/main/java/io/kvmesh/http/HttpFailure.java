@@ -11,6 +11,7 @@ import io.kvmesh.api.StoreReadOnlyException;
 import io.kvmesh.api.UnavailableException;
 import io.kvmesh.api.WriteTimeoutException;
 import java.io.IOException;
+import java.util.Collection;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
@@ -88,14 +89,25 @@ final class HttpFailure extends RuntimeException {
         return new HttpFailure(500, "internal", "the member failed; its log has the reason", false, true);
     }
 
-    Map<String, @Nullable Object> body() {
+    /** A request that needs more than the whole budget, so that it is of no use to repeat it. */
+    static HttpFailure beyondMemory(long budgetBytes) {
+        return new HttpFailure(
+                503,
+                "overloaded",
+                "this request needs more than the " + budgetBytes + " bytes of memoryBytes; ask for less at once",
+                false,
+                false);
+    }
+
+    /** @param inputs texts of the request that the message may quote */
+    Map<String, @Nullable Object> body(Collection<String> inputs) {
         return Json.object(
                 "status",
                 "error",
                 "error",
                 code,
                 "message",
-                getMessage(),
+                Quotes.shorten(String.valueOf(getMessage()), inputs),
                 "retryable",
                 retryable,
                 "outcome",

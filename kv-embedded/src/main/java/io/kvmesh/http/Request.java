@@ -4,11 +4,12 @@ import java.net.InetAddress;
 import java.nio.ByteBuffer;
 import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
-import java.util.function.Supplier;
+import java.util.function.LongConsumer;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.apache.hc.core5.http.Header;
@@ -17,6 +18,8 @@ import org.jspecify.annotations.Nullable;
 
 /** One request whose head was read. The body is read when it is asked for. Confined to one thread. */
 final class Request {
+    private static final int PARSER_MESSAGE_CHARS_MAX = 200;
+
     final String method;
 
     /** As it was sent, with its escapes. */
@@ -25,14 +28,15 @@ final class Request {
     private final String query;
     private final HttpMessage head;
     private final Client client;
-    private final Supplier<byte[]> body;
+    private final Body body;
     private final Json json;
     private Map<String, String> parameters = Map.of();
-    private Gate.Caller caller = Gate.Caller.PROBE;
-    private boolean isParsed;
+    private Gate.Caller caller = Gate.Caller.UNKNOWN;
+    private long textCharsMax = Long.MAX_VALUE;
+    private @Nullable Preconditions preconditions;
     private @Nullable Object parsed;
 
-    Request(String method, String target, HttpMessage head, Client client, Supplier<byte[]> body, Json json) {
+    Request(String method, String target, HttpMessage head, Client client, Body body, Json json) {
         int mark = target.indexOf('?');
         this.method = method;
         this.path = mark < 0 ? target : target.substring(0, mark);
@@ -45,6 +49,48 @@ final class Request {
 
     InetAddress address() {
         return client.address();
+    }
+
+    MemoryBudget.Account memory() {
+        return client.memory();
+    }
+
+    Json json() {
+        return json;
+    }
+
+    /**
+     * To be called before the body is read. Until then the connection ends with the answer.
+     *
+     * @throws HttpFailure if the head is ambiguous, or asks for what no route does
+     */
+    void requireWellFormed() {
+        body.frame();
+        String expectation = header("Expect");
+        if (expectation != null && !expectation.isEmpty() && !expectation.equalsIgnoreCase("100-continue")) {
+            throw new HttpFailure(417, "bad_request", "the only Expect that this port meets is 100-continue");
+        }
+        for (String name : List.of("X-HTTP-Method-Override", "X-HTTP-Method", "X-Method-Override")) {
+            if (head.containsHeader(name) && !method.equalsIgnoreCase(header(name))) {
+                throw HttpFailure.bad("the header " + name + " is not supported; send the method itself");
+            }
+        }
+    }
+
+    boolean repeats(String header) {
+        return head.countHeaders(header) > 1;
+    }
+
+    List<String> headerNames() {
+        return Stream.of(head.getHeaders()).map(Header::getName).toList();
+    }
+
+    /** @throws HttpFailure if they cannot be evaluated */
+    Preconditions preconditions() {
+        if (preconditions == null) {
+            preconditions = Preconditions.of(this);
+        }
+        return preconditions;
     }
 
     /** Several lines of one name are one list. */
@@ -60,8 +106,7 @@ final class Request {
      *
      * @param ofPath the parts of the path that the route names, with their escapes
      */
-    void route(Gate.Caller who, Map<String, String> ofPath, List<String> queryNames) {
-        caller = who;
+    void route(Map<String, String> ofPath, List<String> queryNames) {
         parameters = new HashMap<>();
         ofPath.forEach((name, part) -> parameters.put(name, decode(part)));
         for (String pair :
@@ -69,12 +114,25 @@ final class Request {
             int mark = pair.indexOf('=');
             String name = decode(mark < 0 ? pair : pair.substring(0, mark));
             if (!queryNames.contains(name)) {
-                throw HttpFailure.bad("there is no parameter '" + name + "' here; the parameters are " + queryNames);
+                throw HttpFailure.bad(
+                        "there is no parameter " + Quotes.of(name) + " here; the parameters are " + queryNames);
             }
             if (parameters.put(name, mark < 0 ? "" : decode(pair.substring(mark + 1))) != null) {
                 throw HttpFailure.bad("the parameter '" + name + "' is given twice");
             }
         }
+    }
+
+    void admit(Gate.Caller who) {
+        caller = who;
+    }
+
+    void limitTexts(long chars) {
+        textCharsMax = chars;
+    }
+
+    void limitBody(int bytes) {
+        body.limit(bytes);
     }
 
     Gate.Caller caller() {
@@ -95,40 +153,85 @@ final class Request {
         return value;
     }
 
-    /** The body as JSON; an empty object if there is none. */
-    @Nullable
+    /** The body as JSON; an empty object if it is missing, blank or null. */
     Object plain() {
-        if (!isParsed) {
-            byte[] bytes = body.get();
-            parsed = bytes.length == 0 ? Map.of() : json.parse(bytes, this::reserve);
-            isParsed = true;
+        return plain(0);
+    }
+
+    /** @param partsBytesMax see {@link Body#read} */
+    Object plain(long partsBytesMax) {
+        if (parsed == null) {
+            byte[] bytes = body.read(partsBytesMax);
+            requireShortTexts(bytes);
+            Object value = isBlank(bytes) ? null : parse(bytes);
+            parsed = value == null ? Map.of() : value;
         }
         return parsed;
+    }
+
+    /** The parser takes up to eight times the length of a text, in a few large arrays, before the map can refuse it. */
+    private void requireShortTexts(byte[] bytes) {
+        if (bytes.length <= textCharsMax) {
+            return;
+        }
+        boolean isInText = false;
+        long chars = 0;
+        int at = 0;
+        while (at < bytes.length) {
+            if (bytes[at] == '"') {
+                isInText = !isInText;
+                chars = 0;
+            } else if (isInText && ++chars > textCharsMax) {
+                throw HttpFailure.bad("the body has a text of more than " + textCharsMax
+                        + " characters, which is far over the limits keyBytesMax and valueBytesMax");
+            }
+            boolean isEscape = bytes[at] == '\\' && at + 1 < bytes.length;
+            at += !isEscape ? 1 : bytes[at + 1] == 'u' ? 6 : 2;
+        }
+    }
+
+    private static boolean isBlank(byte[] bytes) {
+        for (byte each : bytes) {
+            if (each != ' ' && each != '\t' && each != '\r' && each != '\n') {
+                return false;
+            }
+        }
+        return true;
+    }
+
+    /** The plain data of a parameter that is JSON. */
+    @Nullable
+    Object parse(String text) {
+        return parse(text.getBytes(StandardCharsets.UTF_8), bytes -> {});
+    }
+
+    private @Nullable Object parse(byte[] bytes) {
+        return parse(bytes, memory()::take);
+    }
+
+    private @Nullable Object parse(byte[] bytes, LongConsumer room) {
+        try {
+            return json.parse(bytes, room);
+        } catch (IllegalArgumentException e) {
+            throw new IllegalArgumentException(Quotes.cut(String.valueOf(e.getMessage()), PARSER_MESSAGE_CHARS_MAX), e);
+        }
     }
 
     Fields fields(String... known) {
         return new Fields(plain(), "the body", known);
     }
 
-    boolean tryReserve(long bytes) {
-        return client.reserve(bytes);
-    }
-
-    void reserve(long bytes) {
-        reserve(client, bytes);
-    }
-
-    static void reserve(Client client, long bytes) {
-        if (!client.reserve(bytes)) {
-            throw new HttpFailure(
-                    503,
-                    "overloaded",
-                    "large requests take all the memory that HTTP may have; retry later, or send less at once");
+    /** The parameters and the texts among the fields of the body, which are what messages of the library quote. */
+    List<String> inputs() {
+        List<String> inputs = new ArrayList<>(parameters.values());
+        if (parsed instanceof Map<?, ?> fields) {
+            fields.values().stream().filter(String.class::isInstance).forEach(text -> inputs.add((String) text));
         }
+        return inputs;
     }
 
     Answer answer(int status, @Nullable Object value) {
-        return new Answer(status, Answer.JSON, json.bytes(value), List.of());
+        return new Answer(status, Answer.JSON, json.bytes(value));
     }
 
     /** Strictly: a lenient decoder would give two different keys one name. */
@@ -146,7 +249,7 @@ final class Request {
             }
             return StandardCharsets.UTF_8.newDecoder().decode(bytes.flip()).toString();
         } catch (CharacterCodingException | IllegalArgumentException | IndexOutOfBoundsException e) {
-            throw HttpFailure.bad("'" + escaped + "' must be UTF-8 with percent escapes; write % as %25");
+            throw HttpFailure.bad(Quotes.of(escaped) + " must be UTF-8 with percent escapes; write % as %25");
         }
     }
 }

@@ -12,8 +12,23 @@ import org.jspecify.annotations.Nullable;
  *
  * @param path as the OpenAPI document has it. {@code {key}} takes the rest of a path, slashes included
  * @param query the parameters that may follow
+ * @param hasPreconditions whether the handler evaluates {@link Request#preconditions}
  */
-record Route(String method, String path, HttpRole role, List<String> query, Function<Request, Answer> handler) {
+record Route(
+        String method,
+        String path,
+        HttpRole role,
+        List<String> query,
+        Function<Request, Answer> handler,
+        boolean hasPreconditions) {
+    Route(String method, String path, HttpRole role, List<String> query, Function<Request, Answer> handler) {
+        this(method, path, role, query, handler, false);
+    }
+
+    Route withPreconditions() {
+        return new Route(method, path, role, query, handler, true);
+    }
+
     static Route get(String path, Function<Request, Answer> handler, String... query) {
         return new Route("GET", path, HttpRole.READ, List.of(query), handler);
     }

@@ -66,13 +66,13 @@ final class Tasks {
             }
         }
 
-        private void run(Function<Task, @Nullable Object> work) {
+        private void run(Function<Task, @Nullable Object> work, List<String> inputs) {
             try {
                 result = work.apply(this);
                 LOG.info("The {} of task {} is done", kind, id);
             } catch (RuntimeException | Error e) {
                 Throwable cause = e instanceof CompletionException && e.getCause() != null ? e.getCause() : e;
-                failure = Objects.requireNonNullElseGet(cause.getMessage(), cause::toString);
+                failure = Quotes.shorten(Objects.requireNonNullElseGet(cause.getMessage(), cause::toString), inputs);
                 boolean isExpected = HttpFailure.of(cause) != null;
                 LOG.warn(
                         "The {} of task {} has failed: {}",
@@ -114,7 +114,8 @@ final class Tasks {
         }
         Task task = new Task(kind);
         LOG.info("The {} that {} asks for is task {}", kind, request.caller().name(), task.id);
-        threads.execute(() -> task.run(work));
+        List<String> inputs = request.inputs();
+        threads.execute(() -> task.run(work, inputs));
         tasks.put(task.id, task);
         return request.answer(202, task.fields()).with("Location", "/api/v1/admin/tasks/" + task.id);
     }

@@ -1,59 +1,52 @@
 package io.kvmesh.http;
 
 import io.kvmesh.api.HttpLimits;
-import java.io.ByteArrayOutputStream;
 import java.io.EOFException;
 import java.io.IOException;
 import java.io.InputStream;
-import java.net.URI;
+import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.time.Instant;
 import java.time.ZoneOffset;
 import java.time.format.DateTimeFormatter;
-import java.util.Arrays;
 import java.util.List;
 import java.util.Locale;
 import java.util.function.Function;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.apache.hc.core5.http.ClassicHttpRequest;
-import org.apache.hc.core5.http.ContentLengthStrategy;
 import org.apache.hc.core5.http.HttpException;
-import org.apache.hc.core5.http.HttpRequestFactory;
 import org.apache.hc.core5.http.HttpVersion;
 import org.apache.hc.core5.http.RequestHeaderFieldsTooLargeException;
 import org.apache.hc.core5.http.config.Http1Config;
-import org.apache.hc.core5.http.impl.DefaultContentLengthStrategy;
 import org.apache.hc.core5.http.impl.EnglishReasonPhraseCatalog;
-import org.apache.hc.core5.http.impl.io.ChunkedInputStream;
-import org.apache.hc.core5.http.impl.io.ContentLengthInputStream;
 import org.apache.hc.core5.http.impl.io.DefaultHttpRequestParser;
 import org.apache.hc.core5.http.impl.io.SessionInputBufferImpl;
 import org.apache.hc.core5.http.message.BasicClassicHttpRequest;
+import org.apache.hc.core5.http.message.LazyLineParser;
+import org.apache.hc.core5.http.message.RequestLine;
+import org.apache.hc.core5.util.CharArrayBuffer;
 
 /**
  * HTTP/1.1 on one connection: a request is read, answered, and only then the next one read. Confined to one thread at a
- * time. HttpCore parses heads and chunks; the limits are kept here.
+ * time. HttpCore parses heads; the limits are kept here and in {@link Body}.
  */
 final class Wire {
-    /** A client has the timeout anew for each piece of a body. */
-    private static final int PIECE_BYTES = 64 << 10;
-
     private static final int BUFFER_BYTES = 4 << 10;
     private static final int HEADERS_MAX = 100;
 
-    /** A body is there as bytes, as texts, and as what these stand for. */
-    private static final int BODY_COPIES = 3;
+    private static final Pattern PROBE =
+            Pattern.compile("(GET|HEAD) (https?://[^/ ]*)?(" + HttpApi.LIVE + "|" + HttpApi.READY + ")[ ?]");
 
     private static final String FIXED_HEADERS = "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n";
 
     private final Client client;
     private final HttpLimits limits;
     private final Json json;
-    private final Http1Config syntax;
     private final SessionInputBufferImpl buffer;
     private final Counted in = new Counted();
     private final DefaultHttpRequestParser parser;
     private String target = "";
-    private boolean isBodyUnread;
     private long dateSeconds;
     private String date = "";
 
@@ -61,12 +54,12 @@ final class Wire {
         this.client = client;
         this.limits = limits;
         this.json = json;
-        syntax = Http1Config.custom()
+        Http1Config syntax = Http1Config.custom()
                 .setMaxLineLength(limits.headBytes())
                 .setMaxHeaderCount(HEADERS_MAX)
                 .build();
         buffer = new SessionInputBufferImpl(BUFFER_BYTES, limits.headBytes());
-        parser = new DefaultHttpRequestParser(syntax, null, new KeepingTarget());
+        parser = new KeepingTarget(syntax);
     }
 
     /** Whether the next request has begun to arrive. */
@@ -77,7 +70,14 @@ final class Wire {
     /** Waits until it has. */
     void awaitInput() throws IOException {
         in.leftBytes = Long.MAX_VALUE;
+        in.firstLength = 0;
         buffer.fillBuffer(in);
+    }
+
+    /** Whether the bytes that {@link #awaitInput} got begin a probe. */
+    boolean hasProbe() {
+        return PROBE.matcher(new String(in.first, 0, in.firstLength, StandardCharsets.ISO_8859_1))
+                .lookingAt();
     }
 
     /**
@@ -90,30 +90,29 @@ final class Wire {
         client.await();
         in.leftBytes = (long) limits.headBytes() - buffer.length();
         ClassicHttpRequest head;
-        long length;
         try {
             head = parser.parse(buffer, in);
-            length = lengthOf(head);
         } catch (HttpException | HttpFailure | IllegalArgumentException e) {
             HttpFailure failure = e instanceof HttpFailure known
                     ? known
                     : e instanceof RequestHeaderFieldsTooLargeException
                             ? headTooLarge()
-                            : HttpFailure.bad("this is no HTTP/1.1 request: " + e.getMessage());
-            write(new Answer(failure.status, Answer.JSON, json.bytes(failure.body()), List.of()), true, false);
+                            : HttpFailure.bad("this is no HTTP/1.1 request: " + Quotes.of(e.getMessage()));
+            write(new Answer(failure.status, Answer.JSON, json.bytes(failure.body(List.of()))), true, false);
             return false;
         }
         client.stopAwaiting();
-        isBodyUnread = length != 0;
         boolean isHead = head.getMethod().equals("HEAD");
-        Request request = new Request(
-                isHead ? "GET" : head.getMethod(), target, head, client, () -> readBody(head, length), json);
-        Answer answer = handler.apply(request);
-        boolean goesOn = !isBodyUnread
+        Body body = new Body(head, client, limits, buffer, in, bytes -> in.leftBytes = bytes);
+        Answer answer = handler.apply(new Request(isHead ? "GET" : head.getMethod(), target, head, client, body, json));
+        boolean goesOn = body.isRead()
                 && HttpVersion.HTTP_1_1.equals(head.getVersion())
-                && !String.valueOf(request.header("Connection"))
-                        .toLowerCase(Locale.ROOT)
-                        .contains("close");
+                && Stream.of(head.getHeaders("Connection"))
+                        .noneMatch(
+                                line -> line.getValue().toLowerCase(Locale.ROOT).contains("close"));
+        // A client that reads slowly holds its answer, and nothing else.
+        client.memory().useOnly(answer.length());
+        client.memory().trim();
         write(answer, !isHead && answer.status() != 304, goesOn);
         return goesOn;
     }
@@ -126,57 +125,6 @@ final class Wire {
                         + HEADERS_MAX + " lines; long keys go into a batch");
     }
 
-    /** Where the end of a body is in doubt, a proxy and this server might each see another request behind it. */
-    private static long lengthOf(ClassicHttpRequest head) throws HttpException {
-        if (head.getVersion().getMajor() != 1) {
-            throw new HttpFailure(505, "bad_request", "this port speaks HTTP/1.1, not " + head.getVersion());
-        }
-        if (head.countHeaders("Content-Length") + head.countHeaders("Transfer-Encoding") > 1) {
-            throw HttpFailure.bad("a request has one Content-Length or one Transfer-Encoding");
-        }
-        long length = DefaultContentLengthStrategy.INSTANCE.determineLength(head);
-        return length == ContentLengthStrategy.UNDEFINED ? 0 : length;
-    }
-
-    private byte[] readBody(ClassicHttpRequest head, long length) {
-        if (length > limits.bodyBytes()) {
-            throw bodyTooLarge();
-        }
-        try {
-            client.await();
-            if (length != 0 && head.containsHeader("Expect") && HttpVersion.HTTP_1_1.equals(head.getVersion())) {
-                client.out().write("HTTP/1.1 100 Continue\r\n\r\n".getBytes(StandardCharsets.US_ASCII));
-            }
-            InputStream body = length == ContentLengthStrategy.CHUNKED
-                    ? new ChunkedInputStream(buffer, in, syntax)
-                    : new ContentLengthInputStream(buffer, in, length);
-            ByteArrayOutputStream bytes = new ByteArrayOutputStream();
-            byte[] piece;
-            do {
-                // What stands between chunks and behind them is bounded, too.
-                in.leftBytes = 8L * PIECE_BYTES;
-                piece = body.readNBytes(PIECE_BYTES);
-                if (bytes.size() + piece.length > limits.bodyBytes()) {
-                    throw bodyTooLarge();
-                }
-                Request.reserve(client, (long) BODY_COPIES * piece.length);
-                bytes.writeBytes(piece);
-                client.await();
-            } while (piece.length == PIECE_BYTES);
-            isBodyUnread = false;
-            return bytes.toByteArray();
-        } catch (IOException e) {
-            throw HttpFailure.bad("the body cannot be read: " + e.getMessage());
-        } finally {
-            client.stopAwaiting();
-        }
-    }
-
-    private HttpFailure bodyTooLarge() {
-        return new HttpFailure(
-                413, "body_too_large", "a body must have at most " + limits.bodyBytes() + " bytes; send less at once");
-    }
-
     private void write(Answer answer, boolean withBody, boolean goesOn) throws IOException {
         StringBuilder head = new StringBuilder(256)
                 .append("HTTP/1.1 ")
@@ -186,23 +134,33 @@ final class Wire {
         head.append("\r\nDate: ").append(date());
         if (answer.status() != 304) {
             head.append("\r\nContent-Type: ").append(answer.contentType());
-            head.append("\r\nContent-Length: ").append(answer.body().length);
+            head.append("\r\nContent-Length: ").append(answer.length());
         }
         head.append(goesOn ? "\r\n" : "\r\nConnection: close\r\n").append(FIXED_HEADERS);
         answer.headers().forEach(line -> head.append(line).append("\r\n"));
         byte[] first = head.append("\r\n").toString().getBytes(StandardCharsets.ISO_8859_1);
-        byte[] body = withBody ? answer.body() : new byte[0];
-        // Head and first piece in one packet.
-        int joined = Math.min(body.length, PIECE_BYTES);
-        byte[] packet = Arrays.copyOf(first, first.length + joined);
-        System.arraycopy(body, 0, packet, first.length, joined);
-        client.await();
-        client.out().write(packet);
-        for (int from = joined; from < body.length; from += PIECE_BYTES) {
-            client.await();
-            client.out().write(body, from, Math.min(PIECE_BYTES, body.length - from));
+        // The head and small pieces share a packet.
+        int bodyBytes = withBody ? (int) Math.min(answer.length(), Body.PIECE_BYTES) : 0;
+        ByteBuffer packet = ByteBuffer.allocate(first.length + bodyBytes).put(first);
+        for (byte[] piece : withBody ? answer.body() : List.<byte[]>of()) {
+            int from = 0;
+            while (from < piece.length) {
+                if (!packet.hasRemaining()) {
+                    send(packet);
+                }
+                int count = Math.min(packet.remaining(), piece.length - from);
+                packet.put(piece, from, count);
+                from += count;
+            }
         }
+        send(packet);
         client.stopAwaiting();
+    }
+
+    private void send(ByteBuffer packet) throws IOException {
+        client.await();
+        client.out().write(packet.array(), 0, packet.position());
+        packet.clear();
     }
 
     private String date() {
@@ -222,6 +180,11 @@ final class Wire {
     private final class Counted extends InputStream {
         long leftBytes;
 
+        /** The beginning of what has come since the length was reset. */
+        final byte[] first = new byte[96];
+
+        int firstLength;
+
         @Override
         public int read() throws IOException {
             byte[] one = new byte[1];
@@ -238,21 +201,35 @@ final class Wire {
                 throw new EOFException("the client has closed the connection");
             }
             leftBytes -= count;
+            if (firstLength == 0) {
+                firstLength = Math.min(count, first.length);
+                System.arraycopy(bytes, offset, first, 0, firstLength);
+            }
             return count;
         }
     }
 
-    /** Takes the target as it was sent: keys may have what {@link URI} refuses or rewrites. */
-    private final class KeepingTarget implements HttpRequestFactory<ClassicHttpRequest> {
-        @Override
-        public ClassicHttpRequest newHttpRequest(String method, String uri) {
-            target = uri.startsWith("/") ? uri : uri.replaceFirst("^https?://[^/]*", "");
-            return new BasicClassicHttpRequest(method, null, null, "/");
+    /**
+     * Takes the target as it was sent: keys may have what {@link java.net.URI} refuses or rewrites. A subclass does
+     * that, since the constructors that take a factory differ between the versions of HttpCore that applications have.
+     */
+    private final class KeepingTarget extends DefaultHttpRequestParser {
+        KeepingTarget(Http1Config syntax) {
+            super(syntax);
         }
 
         @Override
-        public ClassicHttpRequest newHttpRequest(String method, URI uri) {
-            return newHttpRequest(method, uri.toString());
+        protected ClassicHttpRequest createMessage(CharArrayBuffer text) throws HttpException {
+            RequestLine line = LazyLineParser.INSTANCE.parseRequestLine(text);
+            if (line.getProtocolVersion().getMajor() != 1) {
+                throw new HttpFailure(
+                        505, "bad_request", "this port speaks HTTP/1.1, not " + line.getProtocolVersion());
+            }
+            String uri = line.getUri();
+            target = uri.startsWith("/") ? uri : uri.replaceFirst("^https?://[^/]*", "");
+            ClassicHttpRequest head = new BasicClassicHttpRequest(line.getMethod(), null, null, "/");
+            head.setVersion(line.getProtocolVersion());
+            return head;
         }
     }
 }

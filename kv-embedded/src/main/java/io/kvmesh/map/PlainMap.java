@@ -5,6 +5,7 @@ import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.KeyRange;
 import io.kvmesh.api.KvScan;
 import io.kvmesh.codec.PlainValues;
+import io.kvmesh.coordinator.Coordinator.Quorum;
 import io.kvmesh.coordinator.MapScan.Found;
 import io.kvmesh.coordinator.Operation;
 import io.kvmesh.coordinator.RangeScan;
@@ -13,12 +14,14 @@ import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.Version;
 import java.time.Duration;
+import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
+import java.util.Iterator;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.function.Function;
 import java.util.function.LongConsumer;
-import java.util.function.LongPredicate;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -30,6 +33,15 @@ import org.jspecify.annotations.Nullable;
 public final class PlainMap<K, V> {
     /** Of a write whose value was replaced before anybody could see it. No entry has this version. */
     public static final String REPLACED = "0@0000000000000000";
+
+    /** What a number or text takes of the heap, decoded and as plain data, beyond its stored bytes. */
+    private static final int SCALAR_BYTES = 32;
+
+    /** The same for an object, which becomes a map, or a collection. */
+    private static final int OBJECT_BYTES = 256;
+
+    private static final int MAP_ENTRY_BYTES = 96;
+    private static final int LISTED_BYTES_MAX = 256 << 10;
 
     private final MapState<K, V> state;
     private final Levels levels;
@@ -45,19 +57,22 @@ public final class PlainMap<K, V> {
      * Key and value as plain data.
      *
      * @param timeLeft null if the value has no end
+     * @param limitLeft of a value with an idle time: how long it can be kept by reading it; null if for ever
      */
     public record Entry(
             Object key,
             @Nullable Object value,
             Version version,
-            @Nullable Duration timeLeft) {}
+            @Nullable Duration timeLeft,
+            boolean hasIdleTime,
+            @Nullable Duration limitLeft) {}
 
-    /**
-     * Entries in the order of their keys.
-     *
-     * @param cursor for the next page; null at the end
-     */
-    public record Page(List<Entry> entries, @Nullable String cursor) {}
+    /** An entry that is not decoded yet. */
+    public record Stored(Key key, Cell cell) {
+        public long bytes() {
+            return (long) key.length() + cell.value().length;
+        }
+    }
 
     /**
      * Which keys a page has. What is null sets no bound.
@@ -69,7 +84,18 @@ public final class PlainMap<K, V> {
             @Nullable String to,
             @Nullable String prefix,
             boolean reversed,
-            @Nullable String cursor) {}
+            @Nullable String cursor) {
+        /** Refuses bounds that contradict each other. */
+        public Range {
+            if (prefix != null && (from != null || to != null)) {
+                throw new IllegalArgumentException("prefix goes without from and to");
+            }
+        }
+
+        public Range after(String newCursor) {
+            return new Range(from, to, prefix, reversed, newCursor);
+        }
+    }
 
     /**
      * How a write has ended.
@@ -92,9 +118,6 @@ public final class PlainMap<K, V> {
     }
 
     public PlainMap<K, V> readingAt(ConsistencyLevel level) {
-        if (!level.isForReads()) {
-            throw new IllegalArgumentException("consistency " + level + " is for writes only");
-        }
         return new PlainMap<>(state, levels.with(level, levels.write()), values);
     }
 
@@ -104,11 +127,13 @@ public final class PlainMap<K, V> {
 
     /** The level of conditions is that of the map, or this one if that is stricter. */
     public PlainMap<K, V> changingAt(ConsistencyLevel level) {
-        if (!level.isMajority()) {
-            throw new IllegalArgumentException(
-                    "a condition needs a majority, which consistency " + level + " is not; take QUORUM");
-        }
-        ConsistencyLevel conditional = level == ConsistencyLevel.ALL ? level : levels.conditional();
+        ConsistencyLevel own = levels.conditional();
+        boolean spansMoreDataCenters = own != ConsistencyLevel.ALL
+                && (level == ConsistencyLevel.EACH_QUORUM
+                        || (level == ConsistencyLevel.QUORUM && own == ConsistencyLevel.LOCAL_QUORUM));
+        // EACH_QUORUM overlaps with the map's own level as well, which QUORUM may not.
+        ConsistencyLevel conditional =
+                level == ConsistencyLevel.ALL ? level : spansMoreDataCenters ? ConsistencyLevel.EACH_QUORUM : own;
         return new PlainMap<>(
                 state,
                 new Levels(
@@ -128,6 +153,40 @@ public final class PlainMap<K, V> {
     /** Throws {@link IllegalArgumentException} if this is a system map, as each write would. */
     public void requireWritable() {
         state.requireWritable();
+    }
+
+    /** Throws {@link IllegalArgumentException} if each write of this kind would, for the map or for these levels. */
+    public void requireWritable(boolean isConditional) {
+        state.requireWritable();
+        if (isConditional) {
+            requireReadable();
+            state.conditional(levels);
+        } else if (!levels.write().isMajority() || levels.writeQuorum() == Quorum.SLOPPY) {
+            refuseIfAtomic(levels.toString(), "a strict majority");
+        }
+    }
+
+    /** Throws {@link IllegalArgumentException} if each read at this level would. */
+    public void requireReadable() {
+        if (!levels.read().isMajority()) {
+            refuseIfAtomic("reading at " + levels.read(), "a majority");
+        }
+    }
+
+    private void refuseIfAtomic(String asked, String needed) {
+        if (state.agreement().atomic()) {
+            throw new IllegalArgumentException(
+                    "map '" + name() + "' is declared atomic() and refuses " + asked + ": it needs " + needed);
+        }
+    }
+
+    public boolean isDropped() {
+        return state.isEnded();
+    }
+
+    /** Deletes all entries, as {@link java.util.Map#clear} of the map does. */
+    public void clear() {
+        new DistributedKvMap<>(state, levels).clear();
     }
 
     /** Whether keys are records, which have no form as a simple text. */
@@ -179,26 +238,55 @@ public final class PlainMap<K, V> {
         }
     }
 
-    /**
-     * The entry of a key; null if it has no value.
-     *
-     * @param room is told the size of the stored value before that is decoded, and may throw
-     */
-    public @Nullable Entry get(Key key, LongConsumer room) {
+    /** The entry of a key, for a caller that uses it, which renews its idle time; null if it has no value. */
+    public @Nullable Stored use(Key key) {
         Cell cell = state.use(key, levels);
-        if (cell == null) {
-            return null;
-        }
-        room.accept(cell.value().length);
-        return entryOf(key, cell);
+        return cell == null ? null : new Stored(key, cell);
     }
 
-    private Entry entryOf(Key key, Cell cell) {
+    /** The entry of a key as a scan finds it, which renews nothing; null if it has no value. */
+    public @Nullable Stored find(Key key) {
+        Cell cell = state.peek(key, levels.read(), state.deadlineFromNow()).await();
+        return cell == null || !state.isLive(cell) ? null : new Stored(key, cell);
+    }
+
+    /**
+     * Decodes an entry.
+     *
+     * @param room is told what each part of the value takes of the heap, which for small objects is far more than their
+     *     stored bytes. It may throw
+     */
+    public Entry entryOf(Stored stored, LongConsumer room) {
+        Cell cell = stored.cell();
+        Object plain = values.toPlain(state.found(cell), state.spec().genericValueType(), part -> {
+            // The caller has counted a value of one part by its stored size.
+            if (state.spec().valueType() != byte[].class) {
+                room.accept(heapBytesOf(part));
+            }
+        });
+        Duration timeLeft = state.timeLeft(cell);
+        Cell.Idle idle = cell.idle();
+        Duration limitLeft = idle == null || timeLeft == null || idle.limitMicros() == Cell.NEVER
+                ? null
+                : timeLeft.plus(idle.limitMicros() - cell.expiryMicros(), ChronoUnit.MICROS);
         return new Entry(
-                plainKey(state.decodeKey(key)),
-                values.toPlain(state.found(cell), state.spec().genericValueType()),
+                plainKey(state.decodeKey(stored.key())),
+                plain,
                 cell.writtenVersion(),
-                state.timeLeft(cell));
+                timeLeft,
+                idle != null,
+                limitLeft);
+    }
+
+    private static long heapBytesOf(Object part) {
+        if (part instanceof Number || part instanceof String || part instanceof Boolean || part instanceof Enum<?>) {
+            return SCALAR_BYTES;
+        }
+        if (part instanceof Map<?, ?> map) {
+            return OBJECT_BYTES + (long) MAP_ENTRY_BYTES * map.size();
+        }
+        // An array that a value refers to many times is stored once, and becomes Base64 each time.
+        return OBJECT_BYTES + (part instanceof byte[] bytes ? 4L * bytes.length / 3 : 0);
     }
 
     /**
@@ -238,28 +326,47 @@ public final class PlainMap<K, V> {
     }
 
     /**
-     * Entries in the order of their keys.
+     * The entries of a range in the order of their keys, read as they are asked for.
      *
      * @param keyOfText the plain key that a bound of the range stands for
-     * @param hasRoom is told the size of each stored entry; the page ends with the first for which it says no
+     * @param wanted how many the caller will ask for at most
      */
-    public Page page(Range range, Function<String, @Nullable Object> keyOfText, int limit, LongPredicate hasRoom) {
+    public Iterator<Stored> scan(Range range, Function<String, @Nullable Object> keyOfText, long wanted) {
+        return scanOf(range, keyOfText)
+                .walk(
+                        RangeScan::nextRecords,
+                        found -> state.isLive(found.cell()) ? new Stored(found.key(), found.cell()) : null,
+                        wanted);
+    }
+
+    /** The first keys of a range, at most so many and about 256 KiB of them; empty only if the range has none. */
+    public List<Key> firstKeys(Range range, Function<String, @Nullable Object> keyOfText, int countMax) {
+        Iterator<Key> found = scanOf(range, keyOfText).walk(RangeScan::nextKeys, Found::key, countMax);
+        List<Key> keys = new ArrayList<>();
+        long bytes = 0;
+        while (keys.size() < countMax && bytes < LISTED_BYTES_MAX && found.hasNext()) {
+            Key key = found.next();
+            keys.add(key);
+            bytes += key.length();
+        }
+        return keys;
+    }
+
+    /** The mean size of the first entries in the order of storage, which are cheap to read; 0 for an empty map. */
+    public long sampleEntryBytes() {
+        List<Found> sample = state.scan(levels.read()).nextRecords();
+        return sample.stream().mapToLong(found -> found.cell().value().length).sum() / Math.max(1, sample.size());
+    }
+
+    /** The cursor of the keys behind this one. */
+    public String cursorOf(Key key) {
+        return ScanToken.of(state, key);
+    }
+
+    private OrderedScan<K, V> scanOf(Range range, Function<String, @Nullable Object> keyOfText) {
         KvScan<K, V> scan = OrderedScan.of(state, levels, keysOf(range, keyOfText));
         scan = range.reversed() ? scan.reversed() : scan;
-        scan = range.cursor() == null ? scan : scan.after(range.cursor());
-        // One more tells whether there is something behind the page.
-        Walk<Found> walk = ((OrderedScan<K, V>) scan)
-                .walk(RangeScan::nextRecords, found -> state.isLive(found.cell()) ? found : null, limit + 1L);
-        List<Entry> entries = new ArrayList<>();
-        boolean wantsMore = true;
-        while (wantsMore && walk.hasNext()) {
-            Found found = walk.next();
-            wantsMore = hasRoom.test((long) found.key().length() + found.cell().value().length)
-                    && entries.size() + 1 < limit;
-            entries.add(entryOf(found.key(), found.cell()));
-        }
-        Key last = walk.lastKey();
-        return new Page(entries, last != null && walk.hasNext() ? ScanToken.of(state, last) : null);
+        return (OrderedScan<K, V>) (range.cursor() == null ? scan : scan.after(range.cursor()));
     }
 
     private KeyRange<K> keysOf(Range range, Function<String, @Nullable Object> keyOfText) {
@@ -269,8 +376,8 @@ public final class PlainMap<K, V> {
                     range.to() == null ? null : typedKey(keyOfText.apply(range.to())));
         }
         Class<K> type = state.spec().keyType();
-        if (type != String.class || range.from() != null || range.to() != null) {
-            throw new IllegalArgumentException("prefix is for keys that are texts, and goes without from and to");
+        if (type != String.class) {
+            throw new IllegalArgumentException("prefix is for keys that are texts");
         }
         KeyRange<String> texts = KeyRange.prefix(range.prefix());
         return new KeyRange<>(type.cast(texts.from()), type.cast(texts.to()));

@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.kvmesh.KvStore;
 import io.kvmesh.api.DirectoryLockedException;
+import io.kvmesh.api.HttpConfig;
 import io.kvmesh.api.HttpLimits;
 import io.kvmesh.api.StoreException;
 import java.io.BufferedReader;
@@ -22,6 +23,9 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
@@ -250,6 +254,59 @@ class ConnectionsTest {
                                         .contains("Connection: close", "\"message\"")
                                         .doesNotContain("200 OK"))
                         .doesNotThrowAnyException());
+    }
+
+    @Test
+    void aBodyWhoseEndIsInDoubtIsRefused() throws IOException {
+        open(10, 10, NEVER, NEVER);
+        String put = "PUT /api/v1/kv/k HTTP/1.1\n" + HOST;
+        String chunked = "Transfer-Encoding: chunked\n\n";
+        String value = "{\"value\":\"AQ==\"}";
+        for (String request : List.of(
+                put + "Content-Length: +16\n\n" + value,
+                put + "Content-Length: 16, 16\n\n" + value,
+                put.replace("1.1", "1.0") + chunked + "10\n" + value + "\n0\n\n",
+                put + chunked + "+10\n" + value + "\n0\n\n",
+                put + chunked + "10\n" + value + "x\n0\n\n",
+                put + chunked + "10\n" + value + "\n0\nIf-Match: \"1\"\n\n")) {
+            assertThat(http.raw(request)).as(request).startsWith("HTTP/1.1 400").contains("Connection: close");
+        }
+        assertThat(http.get("/api/v1/kv/k").status()).isEqualTo(404);
+        assertThat(http.raw(put + chunked + "010;a=b\n" + value + "\n0\nChecksum: 1\n\n"))
+                .startsWith("HTTP/1.1 200");
+    }
+
+    @Test
+    void probesAreAnsweredWhileAllThreadsAndConnectionsAreBusy() throws Exception {
+        CountDownLatch begun = new CountDownLatch(1);
+        CompletableFuture<Boolean> goOn = new CompletableFuture<>();
+        HttpLimits limits = new HttpLimits(2_048, 100_000, 400_000, 3, 1, NEVER, NEVER);
+        HttpConfig config = new HttpConfig("127.0.0.1", 0, Optional.empty(), List.of(), limits);
+        try (Connections connections = new Connections(config, new MemoryBudget(limits, 1_024), Http.JSON, request -> {
+            request.requireWellFormed();
+            if (request.path.equals("/slow")) {
+                begun.countDown();
+                goOn.join();
+            }
+            return request.answer(200, "");
+        })) {
+            connections.start();
+            http = new Http(
+                    URI.create("http://127.0.0.1:" + connections.address().getPort()), HttpClient.newHttpClient());
+            List<Socket> slow = new ArrayList<>(List.of(send("GET /slow HTTP/1.1\n\n")));
+            begun.await();
+            slow.add(send("GET /slow HTTP/1.1\n\n"));
+            slow.add(send("GET /slow HTTP/1.1\n\n"));
+
+            assertThat(http.raw("GET /health/live HTTP/1.1\n\n")).startsWith("HTTP/1.1 200");
+            assertThat(http.raw("HEAD /health/ready HTTP/1.0\n\n")).startsWith("HTTP/1.1 200");
+            goOn.complete(true);
+            for (Socket socket : slow) {
+                assertThat(socket.getInputStream().read()).isEqualTo('H');
+            }
+        } finally {
+            goOn.complete(true);
+        }
     }
 
     @Test

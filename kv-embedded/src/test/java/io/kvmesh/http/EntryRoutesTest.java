@@ -4,10 +4,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.kvmesh.KvStore;
 import io.kvmesh.api.KvMap;
+import io.kvmesh.api.MapSpec;
 import io.kvmesh.http.Http.Reply;
+import java.io.IOException;
 import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.stream.IntStream;
@@ -148,6 +151,14 @@ class EntryRoutesTest {
             POST | /kv/batch | {'operations':[{'type':'put','key':'x','value':''},{'type':'take'}]} | 400 | operation 1:
             PUT | /types/m | {'key':'string','value':'java.io.File'} | 400 | a registered class
             PUT | /types/kv.locks | {'key':'string','value':'string'} | 400 | the store's own
+            DELETE | /kv/x | {'if_version':'1@0000000000000001'} | 412 | has no value
+            DELETE | /kv/x | {'if_exists':true} | 400 | has the field 'if_exists'
+            DELETE | /kv/x?consistency=ONE | {'consistency':'ALL'} | 400 | different levels
+            DELETE | /admin/snapshots/s | {'dry_run':true} | 400 | has the field 'dry_run'
+            GET | /kv/x | {'consistency':'ALL'} | 400 | takes no body
+            POST | /kv/batch | {'operations':[],'consistency':'MOST'} | 400 | 'MOST' must be one of
+            POST | /admin/clear | {'map':'nowhere'} | 404 | no map 'nowhere'
+            POST | /admin/drop | {'map':'kv.maps'} | 400 | the store's own
             POST | /admin/repair | {} | 409 | alone
             POST | /admin/decommission | {} | 409 | no other member
             POST | /admin/backups | {'repository':'here'} | 400 | absolute path
@@ -175,6 +186,169 @@ class EntryRoutesTest {
         assertThat(reply.status()).isEqualTo(400);
         assertThat(http.get("/api/v1/maps/kv.counters/visits").string("value")).isEqualTo(Long.toString(count));
         assertThat(http.get("/api/v1/maps").text()).contains("kv.counters").doesNotContain("kv.splits");
+    }
+
+    @ParameterizedTest
+    @CsvSource(delimiter = '|', quoteCharacter = '`', textBlock = """
+            PUT | /maps/kept/k | {'value':2} | If-Match | "a,*,b" | 412
+            PUT | /maps/kept/k | {'value':2} | If-Match | a,*,b | 400
+            PUT | /maps/kept/k | {'value':2} | If-None-Match | "open | 400
+            PUT | /maps/kept/k | {'value':2} | If-Unmodified-Since | Thu, 01 Jan 1970 00:00:00 GMT | 400
+            PUT | /maps/kept/k | {'value':2} | Content-Range | bytes 0-10/20 | 400
+            PUT | /maps/kept/k | {'value':2} | Content-Encoding | gzip | 415
+            PUT | /maps/kept/k | {'value':2} | X-HTTP-Method-Override | DELETE | 400
+            DELETE | /maps/kept/k | `` | If-Version | 1 | 400
+            POST | /maps/kept/batch | {'operations':[{'type':'delete','key':'k'}]} | If-Match | "1" | 400
+            POST | /admin/clear | {'map':'kept'} | If-None-Match | * | 400
+            PUT | /types/kept | {'key':'string','value':'long'} | If-None-Match | * | 412
+            GET | /maps/kept | `` | If-Match | "1" | 412
+            GET | /maps/kept | `` | If-None-Match | "1" | 200
+            GET | /maps/kept/k | `` | If-Modified-Since | Thu, 01 Jan 1970 00:00:00 GMT | 200
+            """)
+    void aHeaderIsObeyedOrRefused(String method, String path, String body, String header, String value, int status) {
+        KvMap<String, Long> map = store.map("kept", String.class, Long.class);
+        map.set("k", 1L);
+        assertThat(http.send(method, "/api/v1" + path, body, header, value).status())
+                .isEqualTo(status);
+        assertThat(map.get("k")).isEqualTo(1L);
+    }
+
+    @Test
+    void aDeleteTakesItsConditionFromItsBody() {
+        String version = http.put(KV + "/lease", "{'value':''}").string("version");
+        assertThat(http.send("DELETE", KV + "/lease", "{'if_version':'1@0000000000000001'}")
+                        .status())
+                .isEqualTo(412);
+        assertThat(http.send("DELETE", KV + "/lease", "{'if_version':'" + version + "'}")
+                        .status())
+                .isEqualTo(200);
+        assertThat(http.get(KV + "/lease").status()).isEqualTo(404);
+    }
+
+    @Test
+    void anOverlongFormOfUtf8IsRefused() throws IOException {
+        KvMap<String, String> map = store.map("texts", String.class, String.class);
+        String put = "PUT /api/v1/maps/texts/k HTTP/1.1\nHost: localhost\nContent-Length: 14\n\n{\"value\":\"%c%c\"}";
+        assertThat(http.raw(put.formatted(0xC0, 0xAF))).startsWith("HTTP/1.1 400");
+        assertThat(http.raw(put.formatted(0xC3, 0xA4))).startsWith("HTTP/1.1 200");
+        assertThat(map.get("k")).isEqualTo("ä");
+    }
+
+    @ParameterizedTest
+    @CsvSource(delimiter = '|', quoteCharacter = '`', textBlock = """
+            GET | /% | ``
+            GET | /kv/% | ``
+            GET | /maps/%/k | ``
+            GET | /kv?%=1 | ``
+            GET | /maps/quoted?cursor=% | ``
+            GET | /maps/quoted?from=b%&to=a% | ``
+            GET | /admin/tasks/% | ``
+            PUT | /kv/x | {'%':1}
+            PUT | /kv/x | {'%':1,'%':2}
+            PUT | /kv/x | {'value':'','ttl':['%']}
+            PUT | /types/m | {'key':'%','value':'long'}
+            POST | /kv/batch | {'operations':[{'type':'%'}]}
+            POST | /admin/compact | {'map':'%'}
+            """)
+    void anErrorQuotesLittleOfTheInput(String method, String path, String body) {
+        store.map("quoted", String.class, Long.class);
+        String input = "§ ".repeat(500);
+        String escaped = URLEncoder.encode(input, StandardCharsets.UTF_8).replace("+", "%20");
+        Reply reply = http.send(method, "/api/v1" + path.replace("%", escaped), body.replace("%", input));
+        assertThat(reply.status()).isBetween(400, 404);
+        assertThat(reply.string("message").chars().filter(c -> c == '§' || c == '%'))
+                .hasSizeLessThanOrEqualTo(100);
+    }
+
+    @Test
+    void onlyAStoredValueCreatesTheMapOfKv(@TempDir Path directory) {
+        try (KvStore fresh = Http.store(directory).open()) {
+            Http other = Http.of(fresh);
+            String batch = "{'dry_run':%s,'operations':[{'type':'delete','key':'k'},{'type':%s,'key':'k'}]}";
+            assertThat(Stream.of(
+                                    other.get(KV + "/k"),
+                                    other.get(KV),
+                                    other.get("/api/v1/types/kv.http"),
+                                    other.get("/api/v1/admin/explain?key=k"),
+                                    other.send("DELETE", KV + "/k", ""),
+                                    other.put(KV + "/k", "{'value':'no base64!'}"),
+                                    other.put(KV + "/k", "{'value':''}", "If-Match", "*"),
+                                    other.post(KV + "/batch", batch.formatted(false, "'get'")),
+                                    other.post(KV + "/batch", batch.formatted(true, "'put','value':''")))
+                            .map(Reply::status))
+                    .containsExactly(404, 200, 200, 404, 200, 400, 412, 200, 200);
+            assertThat(other.get("/api/v1/maps").text()).doesNotContain("kv.http");
+
+            other.post(KV + "/batch", batch.formatted(false, "'put','value':'AQ=='"));
+            assertThat(other.get(KV + "/k").string("value")).isEqualTo("AQ==");
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"'get'", "'delete'", "'put','value':1"})
+    void aBatchWithALevelThatTheMapRefusesWritesNothing(String type) {
+        KvMap<String, Long> map =
+                store.map(MapSpec.of("atomic", String.class, Long.class).atomic());
+        Reply reply = http.post(
+                "/api/v1/maps/atomic/batch",
+                "{'operations':[{'type':'put','key':'a','value':1},{'type':" + type
+                        + ",'key':'b','consistency':'ONE'}]}");
+        assertThat(reply.status()).isEqualTo(400);
+        assertThat(reply.string("message")).contains("operation 1", "atomic()");
+        assertThat(map).isEmpty();
+    }
+
+    @Test
+    void anEntryWithAnIdleTimeTellsItsTtlApart() {
+        store.map(MapSpec.of("idle", String.class, Long.class).withIdleTime(Duration.ofMinutes(10)))
+                .set("k", 1L);
+        Reply read = http.get("/api/v1/maps/idle/k");
+        assertThat(read.at("ttl_remaining")).isNotNull();
+        assertThat(read.text()).contains("\"ttl_limit\":null");
+    }
+
+    @Test
+    void aTextThatNoValueCouldHoldIsRefusedBeforeItIsParsed() {
+        KvMap<String, String> map = store.map("escaped", String.class, String.class);
+        String path = "/api/v1/maps/escaped/k";
+        assertThat(http.put(path, "{'value':'" + "x".repeat(7 << 20) + "'}").string("message"))
+                .contains("the body has a text of more than");
+        http.put(path, "{'value':'" + "\\u0001".repeat(1_100_000) + "'}");
+        assertThat(map.get("k")).hasSize(1_100_000);
+    }
+
+    @Test
+    void anAdministratorClearsAndDropsAMap() {
+        KvMap<String, Long> map = store.map("doomed", String.class, Long.class);
+        map.set("k", 1L);
+        assertThat(http.act("clear", "{'map':'doomed'}").string("result", "map"))
+                .isEqualTo("doomed");
+        assertThat(map).isEmpty();
+        assertThat(http.act("drop", "{'map':'doomed'}").string("state")).isEqualTo("done");
+        assertThat(http.get("/api/v1/maps/doomed").string("error")).isEqualTo("no_such_map");
+    }
+
+    @Test
+    void pagesOfLargeValuesShowWhatTheirKeysHoldNow() {
+        KvMap<Integer, String> map = store.map("ahead", Integer.class, String.class);
+        IntStream.range(0, 7).forEach(key -> map.set(key, "x".repeat(20_000)));
+        String path = "/api/v1/maps/ahead?limit=2";
+        String cursor = http.get(path).string("cursor");
+        assertThat(cursor).as("names the listed keys").contains(".");
+        map.remove(2);
+        map.set(3, "new");
+
+        Reply second = http.get(path + "&cursor=" + cursor);
+        assertThat(second.each("entries", "key")).containsExactly("3", "4");
+        assertThat(second.string("entries", 0, "value")).isEqualTo("new");
+        Reply third = http.get(path + "&cursor=" + second.string("cursor"));
+        assertThat(third.each("entries", "key")).containsExactly("5", "6");
+        assertThat(third.at("cursor")).isNull();
+        assertThat(http.get(path + "&cursor=" + cursor).each("entries", "key"))
+                .as("when the list is gone")
+                .containsExactly("3", "4");
+        assertThat(http.get(path + "&reverse=true&cursor=" + cursor).each("entries", "key"))
+                .containsExactly("0");
     }
 
     @Test

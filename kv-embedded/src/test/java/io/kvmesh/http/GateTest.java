@@ -11,6 +11,7 @@ import io.kvmesh.api.HttpLimits;
 import io.kvmesh.api.HttpRole;
 import io.kvmesh.api.InvalidConfigException;
 import io.kvmesh.api.KvConfig;
+import io.kvmesh.api.StoreException;
 import io.kvmesh.http.Http.Reply;
 import io.kvmesh.transport.jgroups.Certificates;
 import java.io.IOException;
@@ -22,6 +23,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 import java.util.stream.Stream;
 import javax.net.ssl.SSLContext;
+import javax.net.ssl.TrustManager;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -49,6 +51,13 @@ class GateTest {
             127.0.0.1 | none | GET /metrics | Host: localhost~Host: rebound.example | 403
             127.0.0.1 | none | GET /metrics | Accept: */* | 403
             127.0.0.1 | none | GET /metrics | Host: localhost~X-Forwarded-For: 192.0.2.1 | 403
+            127.0.0.1 | none | GET /metrics | Host: localhost~via: 1.1 proxy | 403
+            127.0.0.1 | none | GET /metrics | Host: localhost~Forwarded: for=192.0.2.1 | 403
+            127.0.0.1 | none | GET /metrics | Host: localhost~X-Forwarded-Proto: https | 403
+            127.0.0.1 | none | GET /metrics | Host: localhost~X-Real-IP: 192.0.2.1 | 403
+            127.0.0.1 | none | GET /metrics | Host: localhost~X-Request-Id: 7 | 0
+            127.0.0.1 | token | GET /metrics | Host: a~Via: 1.1 proxy~Authorization: Bearer reader-secret-for-tests | 0
+            127.0.0.1 | token | GET /metrics | Host: a~Host: b~Authorization: Bearer reader-secret-for-tests | 400
             127.0.0.1 | none | GET /metrics | Host: localhost~Origin: http://other.example | 403
             127.0.0.1 | none | GET /metrics | Host: localhost:8080~Origin: http://localhost:3000 | 403
             127.0.0.1 | none | GET /metrics | Host: localhost~Origin: null | 403
@@ -148,9 +157,19 @@ class GateTest {
         assertThat(log.list.stream().map(ILoggingEvent::getFormattedMessage))
                 .anyMatch(line ->
                         line.startsWith("token 'writer' at 127.0.0.1 was refused \"POST /api/v1/admin/compact\""))
+                .anyMatch(line -> line.startsWith("an unknown client at 127.0.0.1 was refused \"POST /api/v1/admin/"))
                 .contains("token 'ada' at 127.0.0.1 asks for \"POST /api/v1/admin/compact\""
                         + " with {\"map\":\"a\\nINFO forged\\u2028\"}")
                 .allMatch(line -> line.matches("[ -~]*") && !line.contains("secret"));
+    }
+
+    @Test
+    void aStoreWhoseTlsHasNoKeyDoesNotOpen() throws Exception {
+        SSLContext keyless = SSLContext.getInstance("TLS");
+        keyless.init(null, new TrustManager[0], null);
+        assertThatThrownBy(() -> Http.store(directory).httpTls(keyless).open())
+                .isInstanceOf(StoreException.class)
+                .hasMessageContaining("httpTls has no key");
     }
 
     @Test

@@ -15,7 +15,8 @@ import java.nio.charset.StandardCharsets;
 import java.util.function.Function;
 
 /** A client without a socket, which has sent all that it has to say. */
-record MemoryClient(InetAddress address, InputStream in, ByteArrayOutputStream out) implements Client {
+record MemoryClient(InetAddress address, InputStream in, ByteArrayOutputStream out, MemoryBudget.Account memory)
+        implements Client {
     /** All answers to these requests, whose lines may end with a line feed alone. */
     static String exchange(String from, String requests, Function<Request, Answer> handler) {
         try {
@@ -26,12 +27,17 @@ record MemoryClient(InetAddress address, InputStream in, ByteArrayOutputStream o
     }
 
     static String exchange(InetAddress from, byte[] requests, Function<Request, Answer> handler) {
-        MemoryClient client = new MemoryClient(from, new ByteArrayInputStream(requests), new ByteArrayOutputStream());
+        MemoryClient client = new MemoryClient(
+                from,
+                new ByteArrayInputStream(requests),
+                new ByteArrayOutputStream(),
+                new MemoryBudget(HttpLimits.DEFAULT, 1 << 20).newAccount());
         Wire wire = new Wire(client, HttpLimits.DEFAULT, Http.JSON);
         try {
             boolean goesOn = true;
             while (goesOn) {
                 goesOn = wire.serve(handler);
+                client.memory.release();
             }
         } catch (IOException e) {
             assertThat(e).isInstanceOf(EOFException.class);
@@ -44,9 +50,4 @@ record MemoryClient(InetAddress address, InputStream in, ByteArrayOutputStream o
 
     @Override
     public void stopAwaiting() {}
-
-    @Override
-    public boolean reserve(long bytes) {
-        return true;
-    }
 }

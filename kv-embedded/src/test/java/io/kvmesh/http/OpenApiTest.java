@@ -109,6 +109,9 @@ class OpenApiTest {
             assertThat(act("backups", Http.JSON.text(Json.object("repository", repository.toString())))
                             .string("result", "id"))
                     .isEqualTo(KvStore.backups(repository).get(0).id());
+            call(200, "PUT /api/v1/types/gone", "{'key':'string','value':'bytes'}");
+            assertThat(act("clear", "{'map':'gone'}").string("state")).isEqualTo("done");
+            assertThat(act("drop", "{'map':'gone'}").string("state")).isEqualTo("done");
             changeTheRing(mesh);
         }
         assertThat(called).containsExactlyInAnyOrderElementsOf(operations().keySet());
@@ -128,7 +131,7 @@ class OpenApiTest {
                 "POST " + map + "/batch",
                 "{'operations':[{'type':'get','key':'a'},{'type':'put','key':'b','value':'AQ=='},{'type':'get','key':'c'}]}");
         call(200, "GET " + map + "?limit=1", "");
-        call(200, "DELETE " + map + "/a", "", "If-Match", changed);
+        call(200, "DELETE " + map + "/a", "{'if_version':'" + changed + "'}", "If-Match", changed);
         call(404, "GET " + map + "/a", "");
     }
 

@@ -47,7 +47,7 @@ public final class RequestsTarget implements FuzzTarget {
                         "PUT /api/v1/kv/a%20b",
                         "If-None-Match: *\r\n", "{'value':'AQ==','ttl':5,'consistency':'QUORUM'}"),
                 request("PUT /api/v1/maps/m/7", "Expect: 100-continue\r\n", "{'value':" + item + "}"),
-                request("GET /api/v1/maps/m/7?consistency=ONE", "If-Match: W/\"1\", *\r\n", ""),
+                request("GET /api/v1/maps/m/7?consistency=ONE", "If-Match: W/\"1\", 2\r\n", ""),
                 request("GET /api/v1/kv?prefix=a+&limit=3&reverse=true&cursor=AQAAAAAAAAAAAAAAAAAA", "", ""),
                 request("GET /api/v1/maps/m?from=1&to=9", "", ""),
                 request("DELETE /api/v1/kv/a", "Origin: http://h\r\n", ""),
@@ -71,7 +71,7 @@ public final class RequestsTarget implements FuzzTarget {
         MemoryClient.exchange(InetAddress.getLoopbackAddress(), input, request -> {
             Answer answer = api.answer(request);
             assertThat(answer.status())
-                    .as(() -> new String(answer.body(), StandardCharsets.UTF_8))
+                    .as(() -> new String(answer.body().get(0), StandardCharsets.UTF_8))
                     .isNotEqualTo(500);
             return answer;
         });

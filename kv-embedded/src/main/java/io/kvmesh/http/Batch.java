@@ -1,0 +1,211 @@
+package io.kvmesh.http;
+
+import io.kvmesh.api.HttpRole;
+import io.kvmesh.map.PlainMap;
+import io.kvmesh.map.PlainMap.Outcome;
+import io.kvmesh.model.Key;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * One request with many operations. Confined to one thread.
+ *
+ * <p>Whatever refuses the whole comes before the first operation begins: the checks of each operation, the role, and
+ * the memory for the results. From then on the answer is 200, and each operation succeeds or fails by itself.
+ */
+final class Batch {
+    private static final Logger LOG = LoggerFactory.getLogger(Batch.class);
+    private static final int OPERATIONS_MAX = 10_000;
+
+    /** What an operation takes beside its JSON: its checked form, and a result without a value. */
+    private static final int OPERATION_BYTES = 384;
+
+    /** What the most operations take when each is small. */
+    private static final long PARTS_BYTES_MAX = 8 << 20;
+
+    /** So many writes are under way at once, with so many bytes. */
+    private static final int WINDOW_WRITES = 64;
+
+    private static final long WINDOW_BYTES = 2 << 20;
+
+    private final Request request;
+    private final ServedMaps maps;
+    private final List<Command> commands = new ArrayList<>();
+    private final List<Command.Checked> checked = new ArrayList<>();
+    private final List<JsonPieces> results = new ArrayList<>();
+    private boolean hasErrors;
+
+    /** Why a value did not fit into the answer. Later reads fail with it at once, and do not load their values. */
+    private @Nullable HttpFailure outOfMemory;
+
+    Batch(Request request, ServedMaps maps) {
+        this.request = request;
+        this.maps = maps;
+    }
+
+    Answer answer() {
+        Fields body = new Fields(request.plain(PARTS_BYTES_MAX), "the body", "operations", "consistency", "dry_run");
+        if (!(body.get("operations") instanceof List<?> given) || given.size() > OPERATIONS_MAX) {
+            throw HttpFailure.bad("the field 'operations' must be a list of at most " + OPERATIONS_MAX + " operations");
+        }
+        boolean isDryRun = body.flag("dry_run");
+        String level = body.text("consistency");
+        // Also where no operation falls back on it.
+        Command.levelOf(level);
+        request.memory().take((long) OPERATION_BYTES * given.size());
+        PlainMap<?, ?> map = maps.find(request);
+        for (Object plain : given) {
+            try {
+                add(commandOf(plain, level), map);
+            } catch (HttpFailure | IllegalArgumentException e) {
+                Map<String, @Nullable Object> failure = HttpFailure.bad(
+                                "operation " + commands.size() + ": " + e.getMessage())
+                        .body(List.of());
+                failure.put("operation", commands.size());
+                return request.answer(400, failure);
+            }
+        }
+        if (commands.stream().anyMatch(command -> command.type() != Command.Type.GET)) {
+            request.caller().require(HttpRole.WRITE);
+        }
+        request.memory().trim();
+        if (!isDryRun) {
+            run(map != null);
+        }
+        return new JsonPieces()
+                .append("{\"status\":\"" + (hasErrors ? "partial" : "ok") + "\",\"results\":[")
+                .appendAll(results)
+                .append("]}")
+                .toAnswer();
+    }
+
+    private static Command commandOf(@Nullable Object plain, @Nullable String levelOfAll) {
+        Object type = plain instanceof Map<?, ?> object ? object.get("type") : null;
+        Fields fields = switch (type instanceof String name ? name : "") {
+            case "get" -> new Fields(plain, "a get", "type", "key", "consistency");
+            case "put" ->
+                new Fields(plain, "a put", "type", "key", "value", "consistency", "ttl", "if_not_exists", "if_version");
+            case "delete" -> new Fields(plain, "a delete", "type", "key", "consistency", "if_version");
+            default -> throw HttpFailure.bad("the field 'type' must be get, put or delete, not " + Fields.shown(type));
+        };
+        String level = fields.get("consistency") == null ? levelOfAll : fields.text("consistency");
+        Object key = fields.get("key");
+        if ("get".equals(type)) {
+            return Command.get(key, level);
+        }
+        return "put".equals(type)
+                ? Command.put(key, fields, level, fields.condition())
+                : Command.delete(key, level, fields.condition());
+    }
+
+    private void add(Command command, @Nullable PlainMap<?, ?> map) {
+        if (map == null) {
+            maps.checkForOwn(command);
+        } else {
+            checked.add(command.checkFor(map));
+        }
+        commands.add(command);
+    }
+
+    private void run(boolean mapExists) {
+        results.addAll(Collections.nCopies(commands.size(), new JsonPieces()));
+        if (!mapExists && commands.stream().noneMatch(Command::fillsEmptyMap)) {
+            for (int i = 0; i < commands.size(); i++) {
+                Command command = commands.get(i);
+                end(i, command.type() == Command.Type.GET ? notFound() : fieldsOf(command.outcomeInEmptyMap()));
+            }
+            return;
+        }
+        if (!mapExists) {
+            PlainMap<?, ?> created = maps.createOwn();
+            commands.forEach(command -> checked.add(command.checkFor(created)));
+        }
+        runChecked();
+    }
+
+    /** Blind writes of different keys are under way together. Operations on one key keep their order. */
+    private void runChecked() {
+        Map<Key, Runnable> underWay = new LinkedHashMap<>();
+        long bytes = 0;
+        for (int i = 0; i < checked.size(); i++) {
+            int index = i;
+            Command.Checked next = checked.get(index);
+            if (underWay.containsKey(next.key()) || underWay.size() >= WINDOW_WRITES || bytes >= WINDOW_BYTES) {
+                underWay.values().forEach(Runnable::run);
+                underWay.clear();
+                bytes = 0;
+            }
+            if (commands.get(index).type() == Command.Type.GET) {
+                attempt(index, () -> read(index, next));
+            } else {
+                byte[] value = next.value();
+                bytes += value == null ? 0 : value.length;
+                attempt(index, () -> {
+                    Supplier<Outcome> write = next.startWrite(request.memory());
+                    underWay.put(next.key(), () -> attempt(index, () -> end(index, fieldsOf(write.get()))));
+                });
+            }
+        }
+        underWay.values().forEach(Runnable::run);
+    }
+
+    private void read(int index, Command.Checked read) {
+        if (outOfMemory != null) {
+            throw outOfMemory;
+        }
+        try {
+            results.set(index, request.memory().reading(() -> {
+                PlainMap.Stored stored = read.map().use(read.key());
+                return stored == null
+                        ? encode(index, notFound())
+                        : JsonPieces.ofEntry(request, read.map(), stored, Json.object("key", null, "status", "ok"));
+            }));
+        } catch (HttpFailure e) {
+            outOfMemory = e;
+            throw e;
+        }
+    }
+
+    private static Map<String, @Nullable Object> notFound() {
+        return Json.object("status", "not_found");
+    }
+
+    private static Map<String, @Nullable Object> fieldsOf(Outcome outcome) {
+        return Json.object("status", outcome.applied() ? "ok" : "conflict", "version", outcome.version());
+    }
+
+    private void end(int index, Map<String, @Nullable Object> fields) {
+        results.set(index, encode(index, fields));
+    }
+
+    /** The memory of such a result was reserved before the first operation began. */
+    private JsonPieces encode(int index, Map<String, @Nullable Object> fields) {
+        Map<String, @Nullable Object> result =
+                Json.object("key", commands.get(index).key());
+        result.putAll(fields);
+        return JsonPieces.of(request.json(), result, bytes -> {});
+    }
+
+    private void attempt(int index, Runnable step) {
+        try {
+            step.run();
+        } catch (RuntimeException e) {
+            HttpFailure failure = HttpFailure.of(e);
+            if (failure == null && checked.get(index).map().isDropped()) {
+                failure = ServedMaps.noSuchMap(ServedMaps.nameIn(request));
+            } else if (failure == null) {
+                LOG.error("Operation {} of a batch failed", index, e);
+                failure = HttpFailure.internal();
+            }
+            hasErrors = true;
+            end(index, failure.body(List.of(String.valueOf(commands.get(index).key()))));
+        }
+    }
+}

@@ -1,0 +1,108 @@
+package io.kvmesh.http;
+
+import io.kvmesh.map.PlainMap;
+import java.io.OutputStream;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Map;
+import java.util.function.LongConsumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * JSON that is encoded already, in small pieces. Confined to one thread. An answer with many entries is put together
+ * from these, so that only one entry at a time is on the heap as objects.
+ */
+final class JsonPieces {
+    /** While it is converted, a value is there as stored, decoded, and as plain data, which Base64 makes larger. */
+    private static final int VALUE_COPIES = 4;
+
+    /** The header of an array, and its place in a list. */
+    private static final int PIECE_OVERHEAD_BYTES = 24;
+
+    private final List<byte[]> pieces = new ArrayList<>();
+    private long heapBytes;
+
+    /** @param room is told the size of each piece before that is allocated, and may throw */
+    static JsonPieces of(Json json, @Nullable Object value, LongConsumer room) {
+        JsonPieces encoded = new JsonPieces();
+        json.writeTo(
+                new OutputStream() {
+                    @Override
+                    public void write(int one) {
+                        write(new byte[] {(byte) one}, 0, 1);
+                    }
+
+                    @Override
+                    public void write(byte[] bytes, int offset, int length) {
+                        room.accept((long) length + PIECE_OVERHEAD_BYTES);
+                        encoded.add(Arrays.copyOfRange(bytes, offset, offset + length));
+                    }
+                },
+                value);
+        return encoded;
+    }
+
+    /**
+     * Encodes an entry inside {@link MemoryBudget.Account#reading}. Only the result stays counted.
+     *
+     * @param fields stand in front of those of the entry, and are added to
+     */
+    static JsonPieces ofEntry(
+            Request request, PlainMap<?, ?> map, PlainMap.Stored stored, Map<String, @Nullable Object> fields) {
+        MemoryBudget.Account memory = request.memory();
+        long beforeBytes = memory.usedBytes();
+        try {
+            memory.takeNow(VALUE_COPIES * stored.bytes());
+            PlainMap.Entry entry = map.entryOf(stored, memory::takeNow);
+            fields.put("key", entry.key());
+            fields.put("value", entry.value());
+            fields.put("version", entry.version().toString());
+            fields.put("timestamp", entry.version().timestampMicros() / 1_000_000);
+            fields.put("ttl_remaining", secondsOf(entry.timeLeft()));
+            if (entry.hasIdleTime()) {
+                fields.put("ttl_limit", secondsOf(entry.limitLeft()));
+            }
+            JsonPieces encoded = of(request.json(), fields, memory::takeNow);
+            beforeBytes += encoded.heapBytes;
+            return encoded;
+        } finally {
+            memory.useOnly(beforeBytes);
+        }
+    }
+
+    /** Rounded up, since 0 would mean no end in a write. */
+    private static @Nullable Long secondsOf(@Nullable Duration left) {
+        return left == null ? null : Math.max(1, (left.toMillis() + 999) / 1_000);
+    }
+
+    private void add(byte[] piece) {
+        pieces.add(piece);
+        heapBytes += piece.length + PIECE_OVERHEAD_BYTES;
+    }
+
+    /** Appends JSON text as it is. */
+    JsonPieces append(String text) {
+        add(text.getBytes(StandardCharsets.UTF_8));
+        return this;
+    }
+
+    /** Appends the elements of a list, with commas between them. */
+    JsonPieces appendAll(List<JsonPieces> elements) {
+        byte[] comma = {','};
+        for (int i = 0; i < elements.size(); i++) {
+            if (i > 0) {
+                add(comma);
+            }
+            elements.get(i).pieces.forEach(this::add);
+        }
+        return this;
+    }
+
+    /** Ends the line, and answers with status 200. */
+    Answer toAnswer() {
+        return new Answer(200, Answer.JSON, append("\n").pieces, List.of());
+    }
+}

@@ -1,0 +1,103 @@
+package io.kvmesh.http;
+
+import io.kvmesh.api.CodecException;
+import io.kvmesh.api.KvConfig;
+import io.kvmesh.codec.Codecs;
+import io.kvmesh.map.PlainMap;
+import io.kvmesh.node.Node;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Finds the map that a request names. Immutable, safe for any thread.
+ *
+ * <p>The map of {@code /api/v1/kv} is created by the first request that stores a value in it. Until then it is served
+ * as an empty map, and requests are checked here as the map would check them.
+ */
+final class ServedMaps {
+    /** The map of {@code /api/v1/kv}: texts to bytes. */
+    static final String OWN_MAP = "kv.http";
+
+    private final Node node;
+    private final KvConfig config;
+    private final Codecs codecs = new Codecs(List.of());
+
+    ServedMaps(Node node, KvConfig config) {
+        this.node = node;
+        this.config = config;
+    }
+
+    static String nameIn(Request request) {
+        return Objects.requireNonNullElse(request.parameter("map"), OWN_MAP);
+    }
+
+    static HttpFailure noSuchMap(String name) {
+        return new HttpFailure(
+                404, "no_such_map", "there is no map " + Quotes.of(name) + "; /api/v1/maps lists the maps");
+    }
+
+    /** The plain key that a text in a path or a query stands for. */
+    static @Nullable Object plainKey(Request request, @Nullable PlainMap<?, ?> map, String text) {
+        return map != null && map.hasRecordKeys() ? request.parse(text) : text;
+    }
+
+    /** Returns null for {@link #OWN_MAP} while that does not exist. */
+    @Nullable
+    PlainMap<?, ?> find(Request request) {
+        String name = nameIn(request);
+        PlainMap<?, ?> map = node.plainMap(name);
+        if (map == null && !name.equals(OWN_MAP)) {
+            throw noSuchMap(name);
+        }
+        return map;
+    }
+
+    PlainMap<?, ?> createOwn() {
+        return node.createPlainMap(OWN_MAP, "string", "bytes");
+    }
+
+    PlainMap.Shape ownShape() {
+        return new PlainMap.Shape(
+                codecs.plain().shapeOf(String.class), codecs.plain().shapeOf(byte[].class));
+    }
+
+    /** @throws IllegalArgumentException if {@link #OWN_MAP} would refuse the command */
+    void checkForOwn(Command command) {
+        requireAtMost("key", encodedKey(command.key()).length, config.keyBytesMax());
+        if (command.type() == Command.Type.PUT) {
+            byte[] value = (byte[]) codecs.plain().fromPlain(command.value(), byte[].class, "value");
+            requireAtMost("value", codecs.valueCodec(byte[].class).encode(value).length, config.valueBytesMax());
+        }
+    }
+
+    /** @throws IllegalArgumentException if {@link #OWN_MAP} would refuse the range */
+    void checkForOwn(PlainMap.Range range) {
+        if (range.cursor() != null) {
+            throw new IllegalArgumentException(
+                    Quotes.of(range.cursor()) + " is no place in map '" + OWN_MAP + "', which does not exist");
+        }
+        if (range.from() != null
+                && range.to() != null
+                && Arrays.compareUnsigned(encodedKey(range.from()), encodedKey(range.to())) > 0) {
+            throw new IllegalArgumentException("a range from " + Quotes.of(range.from()) + " to "
+                    + Quotes.of(range.to()) + " ends before it begins");
+        }
+    }
+
+    private byte[] encodedKey(@Nullable Object plain) {
+        try {
+            return codecs.keyCodec(String.class).encode((String) codecs.plain().fromPlain(plain, String.class, "key"));
+        } catch (CodecException e) {
+            throw new IllegalArgumentException(e.getMessage(), e);
+        }
+    }
+
+    private static void requireAtMost(String part, int bytes, int bytesMax) {
+        if (bytes > bytesMax) {
+            throw new IllegalArgumentException("a " + part + " of map '" + OWN_MAP + "' takes " + bytes
+                    + " bytes, over the limit " + part + "BytesMax of " + bytesMax);
+        }
+    }
+}
