@@ -61,9 +61,9 @@ final class Briefing {
     private long oldestWithheldMicros = Long.MAX_VALUE;
 
     enum Kind {
-        /** The ring waits for it, and this member may have the last copy of a write. So its cells pass any floor. */
+        /** The ring waits for this sync, which may carry the last copy of a write. Its cells pass any floor. */
         OWED,
-        /** It only saves a later briefing work, and leaves to that one what a floor keeps out. */
+        /** This sync only shortens a later one, which also sends the cells that a floor keeps out. */
         ROUTINE
     }
 
@@ -123,7 +123,7 @@ final class Briefing {
         }
     }
 
-    /** No cell that the other member has withheld so far is older; the greatest number if it has withheld none. */
+    /** A lower bound for the timestamps of the cells that the other member has withheld; Long.MAX_VALUE if none. */
     long oldestWithheldMicros() {
         return oldestWithheldMicros;
     }
