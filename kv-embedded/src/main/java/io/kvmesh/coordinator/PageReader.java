@@ -31,6 +31,9 @@ final class PageReader {
     /** How long a page may take before others are asked, if there are any; twice as long each time. */
     private static final long PATIENCE_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
+    /** A page takes several requests, and its reply is far larger than that of one key. */
+    private static final int PAGE_SLOTS = 16;
+
     private final CoordinatorContext context;
     private final MapDescriptor map;
     private final ConsistencyLevel level;
@@ -90,6 +93,10 @@ final class PageReader {
      * @param expectsAll see {@link PageLoad#start}
      */
     List<PageLoad> load(Questions questions, boolean expectsAll) {
+        return context.slots().inTurn(PAGE_SLOTS, () -> loadNow(questions, expectsAll));
+    }
+
+    private List<PageLoad> loadNow(Questions questions, boolean expectsAll) {
         long deadlineNanos = deadlineFromNow();
         long patienceNanos = PATIENCE_NANOS;
         List<NodeId> silent = new ArrayList<>();
