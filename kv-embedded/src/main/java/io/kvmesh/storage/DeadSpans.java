@@ -5,6 +5,7 @@ import io.kvmesh.model.KeySpan;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
 import org.jspecify.annotations.Nullable;
 
@@ -52,8 +53,8 @@ final class DeadSpans {
 
         private boolean touches(DeadSpan other) {
             return keys.overlaps(other.keys)
-                    || keys.from().equals(other.keys.to())
-                    || other.keys.from().equals(keys.to());
+                    || Objects.equals(keys.from(), other.keys.to())
+                    || Objects.equals(other.keys.from(), keys.to());
         }
 
         private DeadSpan union(DeadSpan other) {

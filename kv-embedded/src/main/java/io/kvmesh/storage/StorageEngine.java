@@ -512,7 +512,7 @@ public final class StorageEngine implements AutoCloseable {
      */
     public long count(MapId map, Key from, @Nullable Key to, long nowMicros) {
         requireRange(from, to);
-        if (from.equals(to)) {
+        if (to != null && from.equals(to)) {
             return 0;
         }
         long count = 0;
