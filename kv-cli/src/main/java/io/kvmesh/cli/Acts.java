@@ -1,6 +1,8 @@
 package io.kvmesh.cli;
 
 import io.kvmesh.http.Json;
+import java.io.IOException;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -52,15 +54,119 @@ final class Acts {
         }
     }
 
-    @Command(name = "decommission", description = "Lets this member hand over all that it holds, and leave the ring.")
-    static final class Decommission extends Kv.Remote {
+    /** A verb that destroys the data of a map, and so needs a confirmation. */
+    abstract static class Destructive extends Kv.Remote {
+        @Parameters(paramLabel = "MAP")
+        String map = "";
+
+        @Option(
+                names = {"-y", "--yes"},
+                description = "Do not ask. Required without a terminal.")
+        boolean yes;
+
+        /** @param effect what the verb does, as the start of a question */
+        int run(String act, String effect, String done) throws IOException {
+            if (!yes && !output.canAsk()) {
+                throw new Failure(
+                        Failure.USAGE, act + " cannot be undone, and there is no terminal to ask on; add --yes");
+            }
+            if (!yes) {
+                String cluster = member.get("admin/info").text("cluster");
+                output.confirm(effect + (cluster.isEmpty() ? "" : " on all members of cluster " + cluster)
+                        + "? This cannot be undone.");
+            }
+            Tree result = member.run(act, Json.object("map", map), output);
+            output.result(result.plain(), () -> output.line("Map '" + map + "' is " + done + "."));
+            return 0;
+        }
+    }
+
+    @Command(name = "clear", description = "Deletes all entries of a map, on all members. Asks first.")
+    static final class Clear extends Destructive {
         @Override
-        public Integer call() {
+        public Integer call() throws IOException {
+            return run("clear", "Delete all entries of map '" + map + "'", "cleared");
+        }
+    }
+
+    @Command(name = "drop", description = "Deletes a map with its entries and types, on all members. Asks first.")
+    static final class Drop extends Destructive {
+        @Override
+        public Integer call() throws IOException {
+            return run("drop", "Delete map '" + map + "' with its entries and types", "dropped");
+        }
+    }
+
+    @Command(
+            name = "decommission",
+            description = "Lets this member hand over all that it holds, and leave the ring. If fewer replicas than"
+                    + " configured would remain, asks first on a terminal, and warns elsewhere.")
+    static final class Decommission extends Kv.Remote {
+        @Option(
+                names = {"-y", "--yes"},
+                description = "Do not ask.")
+        boolean yes;
+
+        @Option(names = "--keep-replicas", description = "Exit with 1 if fewer replicas than configured would remain.")
+        boolean keepReplicas;
+
+        @Override
+        public Integer call() throws IOException {
+            if (yes && keepReplicas) {
+                throw new Failure(Failure.USAGE, "--yes and --keep-replicas exclude each other");
+            }
+            String shortage = shortageAfterLeaving(member.get("admin/ring"));
+            if (shortage != null && keepReplicas) {
+                throw new Failure(Failure.NO, shortage + "; nothing was changed");
+            }
+            if (shortage != null) {
+                output.note("warning: " + shortage);
+                // A script cannot answer, and goes on: no data is lost, and a new member restores the replicas.
+                if (!yes && output.canAsk()) {
+                    output.confirm("Decommission it anyway?");
+                }
+            }
             Tree result = member.run("decommission", Json.object(), output);
             output.result(
                     result.plain(),
                     () -> output.line("Member " + result.text("member") + " has left the ring, and can be stopped."));
             return 0;
+        }
+
+        /**
+         * Says how few replicas would remain; null if enough do, or if the member holds no data.
+         *
+         * @param answer that of {@code admin/ring}
+         */
+        static @Nullable String shortageAfterLeaving(Tree answer) {
+            List<Tree> holders = answer.list("members").stream()
+                    .filter(each -> each.number("tokens") > 0)
+                    .toList();
+            Tree leaving = holders.stream()
+                    .filter(each -> each.flag("local"))
+                    .findAny()
+                    .orElse(null);
+            // The member itself refuses to leave as the last one.
+            if (leaving == null || holders.size() == 1) {
+                return null;
+            }
+            String dataCenter = leaving.text("data_center");
+            boolean isPerDataCenter = !answer.at("replication").fields().isEmpty();
+            long configured = (long)
+                    (isPerDataCenter
+                            ? answer.at("replication").number(dataCenter)
+                            : answer.at("ring").number("copies"));
+            long remaining = holders.stream()
+                    .filter(each -> !each.flag("local")
+                            && each.text("standing").equals("member")
+                            && !each.text("state").equals("dead")
+                            && (!isPerDataCenter || each.text("data_center").equals(dataCenter)))
+                    .count();
+            return remaining >= configured
+                    ? null
+                    : "without member " + leaving.text("id") + ", each key has at most " + remaining + " of its "
+                            + configured + " configured replicas on live members"
+                            + (isPerDataCenter ? " of data centre " + dataCenter : "");
         }
     }
 

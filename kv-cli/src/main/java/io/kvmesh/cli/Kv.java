@@ -12,7 +12,6 @@ import java.io.PrintWriter;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.AccessDeniedException;
-import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.List;
@@ -36,7 +35,7 @@ import picocli.CommandLine.ScopeType;
         exitCodeListHeading = "%nExit codes:%n",
         exitCodeList = {
             "0:Done.",
-            "1:The answer is no: no such key, not healthy, not all repaired, damaged files.",
+            "1:The answer is no: no such key, not healthy, not all repaired, damaged files, not confirmed.",
             "2:Arguments or input are wrong. Nothing was changed.",
             "3:The member cannot be reached, or cannot serve at present.",
             "4:The token is missing or wrong, or its role is too low.",
@@ -56,6 +55,8 @@ public final class Kv {
             Entries.Put.class,
             Entries.Delete.class,
             Entries.Scan.class,
+            Acts.Clear.class,
+            Acts.Drop.class,
             Export.class,
             Import.class,
             Acts.Repair.class,
@@ -80,11 +81,10 @@ public final class Kv {
     @Option(names = "--version", versionHelp = true, description = "Show the version.")
     boolean version;
 
-    /** Whether standard output is a terminal, which control characters of a value must not reach. */
-    final boolean toTerminal;
+    final Terminal terminal;
 
-    private Kv(boolean toTerminal) {
-        this.toTerminal = toTerminal;
+    private Kv(Terminal terminal) {
+        this.terminal = terminal;
     }
 
     /** A verb that talks to a member. */
@@ -103,13 +103,13 @@ public final class Kv {
 
         @Override
         public void run() {
-            String script = AutoComplete.bash("kv", verbs(false));
+            String script = AutoComplete.bash("kv", verbs(new Terminal(false, null)));
             output.result(Json.object("script", script), () -> output.out().print(script));
         }
     }
 
-    private static CommandLine verbs(boolean toTerminal) {
-        CommandLine line = new CommandLine(new Kv(toTerminal));
+    private static CommandLine verbs(Terminal terminal) {
+        CommandLine line = new CommandLine(new Kv(terminal));
         String version = Kv.class.getPackage().getImplementationVersion();
         line.getCommandSpec().version("kv " + (version == null ? "(not packaged)" : version));
         VERBS.forEach(line::addSubcommand);
@@ -118,18 +118,8 @@ public final class Kv {
 
     public static void main(String[] arguments) {
         // Not System.out: that hides a full disk or a closed pipe, and has the encoding of the platform.
-        System.exit(run(writerOf(FileDescriptor.out), writerOf(FileDescriptor.err), isTerminal(), arguments));
-    }
-
-    /** Java has a console only if standard input is a terminal too, so Linux is asked directly. */
-    @SuppressWarnings("SystemConsoleNull") // A JDK that always has a console gets escaped values, which is safe.
-    private static boolean isTerminal() {
-        try {
-            String target = Files.readSymbolicLink(Path.of("/proc/self/fd/1")).toString();
-            return target.startsWith("/dev/pts/") || target.startsWith("/dev/tty") || target.equals("/dev/console");
-        } catch (IOException | UnsupportedOperationException notLinux) {
-            return System.console() != null;
-        }
+        System.exit(
+                run(writerOf(FileDescriptor.out), writerOf(FileDescriptor.err), Terminal.ofThisProcess(), arguments));
     }
 
     private static PrintWriter writerOf(FileDescriptor stream) {
@@ -138,8 +128,8 @@ public final class Kv {
     }
 
     /** Returns the exit code. */
-    static int run(PrintWriter out, PrintWriter err, boolean toTerminal, String... arguments) {
-        CommandLine line = verbs(toTerminal);
+    static int run(PrintWriter out, PrintWriter err, Terminal terminal, String... arguments) {
+        CommandLine line = verbs(terminal);
         boolean asJson = List.of(arguments).contains("--json");
         // A key may begin with @, and is no file of arguments then.
         int exitCode = line.setExpandAtFiles(false)

@@ -1,6 +1,7 @@
 package io.kvmesh.cli;
 
 import io.kvmesh.http.Json;
+import java.io.IOException;
 import java.io.PrintWriter;
 import java.util.Arrays;
 import java.util.List;
@@ -52,8 +53,27 @@ final class Output {
 
     /** Prints a value unchanged for a pipe or a file, and as {@link #line} does for a terminal. */
     void value(String text) {
-        boolean toTerminal = ((Kv) Objects.requireNonNull(command).root().userObject()).toTerminal;
-        out().println(toTerminal ? visible(text) : text);
+        out().println(terminal().showsOutput() ? visible(text) : text);
+    }
+
+    /** Whether a person can see a question and answer it. */
+    boolean canAsk() {
+        return terminal().keyboard() != null;
+    }
+
+    /** Asks on standard error, and throws a {@link Failure} unless the answer is yes. */
+    void confirm(String question) throws IOException {
+        PrintWriter err = Objects.requireNonNull(command).commandLine().getErr();
+        err.print(visible(question) + " [y/N] ");
+        err.flush();
+        String answer = Objects.requireNonNull(terminal().keyboard()).readLine();
+        if (answer == null || !answer.strip().matches("(?i)y|yes")) {
+            throw new Failure(Failure.NO, "nothing was changed");
+        }
+    }
+
+    private Terminal terminal() {
+        return ((Kv) Objects.requireNonNull(command).root().userObject()).terminal;
     }
 
     void note(String text) {

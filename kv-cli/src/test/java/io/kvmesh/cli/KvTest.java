@@ -90,7 +90,7 @@ class KvTest {
         int exitCode = Kv.run(
                 new PrintWriter(out),
                 new PrintWriter(err),
-                true,
+                new Terminal(true, null),
                 Stream.of(arguments).map(String::valueOf).toArray(String[]::new));
         return new Run(exitCode, out.toString(), err.toString());
     }
@@ -218,7 +218,7 @@ class KvTest {
         Kv.run(
                 new PrintWriter(pipe),
                 new PrintWriter(new StringWriter()),
-                false,
+                new Terminal(false, null),
                 "get",
                 "lines",
                 "k",
@@ -238,7 +238,7 @@ class KvTest {
         int exitCode = Kv.run(
                 closed,
                 new PrintWriter(err),
-                false,
+                new Terminal(false, null),
                 "maps",
                 "--json",
                 "--url",
