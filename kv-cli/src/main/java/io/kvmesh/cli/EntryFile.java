@@ -40,10 +40,11 @@ final class EntryFile {
     private static final int PIECE_BYTES = 8_192;
     private static final int IGNORED_NAMES_MAX = 20;
     private static final String TTL_REMAINING = "ttl_remaining";
+    private static final String TTL_LIMIT = "ttl_limit";
 
     /** What {@code scan --json} prints can be read, too. */
     private static final List<String> JSON_FIELDS =
-            List.of(Columns.KEY, Columns.VALUE, Columns.TTL, TTL_REMAINING, "version", "timestamp");
+            List.of(Columns.KEY, Columns.VALUE, Columns.TTL, TTL_REMAINING, TTL_LIMIT, "version", "timestamp");
 
     private static final String HOW_TO_IGNORE = "--ignore-extra-columns skips it";
 
@@ -235,11 +236,14 @@ final class EntryFile {
 
     /**
      * Key, value and ttl of an entry of a file, or of one that a member has listed. A listed entry that never expires
-     * gets the ttl 0, since a write without a ttl would give it that of the map.
+     * gets the ttl 0, since a write without a ttl would give it that of the map. An entry with an idle time gets only
+     * the rest of its TTL, if it has one: its present expiry would become a limit that reads cannot extend.
      */
     static Map<String, @Nullable Object> entryOf(Tree entry) {
         Object ttl = entry.at(Columns.TTL).plain();
-        if (ttl == null && entry.fields().containsKey(TTL_REMAINING)) {
+        if (ttl == null && entry.fields().containsKey(TTL_LIMIT)) {
+            ttl = entry.at(TTL_LIMIT).plain();
+        } else if (ttl == null && entry.fields().containsKey(TTL_REMAINING)) {
             ttl = entry.at(TTL_REMAINING).isMissing()
                     ? (Object) 0L
                     : entry.at(TTL_REMAINING).plain();

@@ -98,6 +98,7 @@ final class Export extends Entries.OfMap {
         text.write(isArray ? "[" : "");
         long count = walk(Long.MAX_VALUE, listed -> {
             Map<String, @Nullable Object> entry = EntryFile.entryOf(listed);
+            entry.remove(Columns.TTL, null);
             try {
                 if (csv != null) {
                     csv.printRecord(columns.cellsOf(new Tree(entry)));

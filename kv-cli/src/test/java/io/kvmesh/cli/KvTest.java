@@ -341,6 +341,27 @@ class KvTest {
                 .allSatisfy((name, back) -> assertThat(back).isEqualTo(value.get(name)));
     }
 
+    @ParameterizedTest
+    @ValueSource(strings = {"csv", "jsonl"})
+    void anIdleTimeDoesNotBecomeATtl(String format) {
+        KvMap<String, String> map = store.map(
+                MapSpec.of("idle-" + format, String.class, String.class).withIdleTime(Duration.ofMinutes(30)));
+        map.set("idle", "v");
+        map.withTimeToLive(Duration.ofDays(1)).set("limited", "v");
+        map.withTimeToLive(Duration.ZERO).set("never", "v");
+
+        exportAndImport(map, format);
+
+        List<Tree> lines = done("export", map.name())
+                .lines()
+                .map(line -> new Tree(new Json().parse(line)))
+                .toList();
+        assertThat(lines.get(0).fields()).containsOnlyKeys("key", "value");
+        assertThat(lines.get(1).number("ttl")).isBetween(23 * 3_600.0, 24 * 3_600.0);
+        assertThat(lines.get(2).number("ttl")).isZero();
+        assertThat(map.timeLeft("idle")).isBetween(Duration.ofMinutes(20), Duration.ofMinutes(35));
+    }
+
     @Test
     void anEntryWithoutTtlInTheFileGetsThatOfTheMapUnlessAScanListedIt() throws IOException {
         KvMap<String, String> map =
