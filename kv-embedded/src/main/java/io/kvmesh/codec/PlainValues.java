@@ -149,7 +149,7 @@ public final class PlainValues {
         return toPlain(value, declared, part -> {});
     }
 
-    /** @param onPart gets each part of the value before it is converted, and may throw */
+    /** As above, and tells {@code onPart}, which may throw, of each part before it is converted. */
     public @Nullable Object toPlain(@Nullable Object value, Type declared, Consumer<Object> onPart) {
         return new Writing(onPart).write(value, DeclaredType.of(declared), 0);
     }
