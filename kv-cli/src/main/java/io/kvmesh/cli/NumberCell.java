@@ -17,7 +17,8 @@ final class NumberCell {
 
     /** Groups of three digits with one separator, or the Indian groups of two before the last one. */
     private static final Pattern GROUPED = Pattern.compile("(?<whole>[-+]?[1-9]\\d{0,2}"
-            + "(?<separator>[.,'\\u2019\\p{Zs}])\\d{3}(?:\\k<separator>\\d{3})*+|[-+]?[1-9]\\d?(?:,\\d\\d(?=,))++,\\d{3})"
+            + "(?<separator>[.,'\\u2019\\p{Zs}])\\d{3}(?:\\k<separator>\\d{3})*+"
+            + "|[-+]?[1-9]\\d?(?:,\\d\\d(?=,))++,\\d{3})"
             + "(?:(?<mark>[.,])(?<fraction>\\d++))?");
 
     private static final String HAS_DECIMAL_COMMA = "seems to have a decimal comma; --decimal , reads it";
