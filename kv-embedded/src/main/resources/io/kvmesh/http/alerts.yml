@@ -42,6 +42,12 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} keeps {{ $value }} hints, and ever more'
           description: A replica is down or too slow. Bring it back before hintWindow is over, or repair it afterwards.
+      - alert: KvMeshCertificateExpiring
+        expr: kvmesh_certificate_expiry_seconds < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: 'The {{ $labels.use }} certificate of {{ $labels.instance }} expires within 14 days, or has expired'
+          description: Restart the members one by one with new certificates. New connections refuse an expired one.
       # No other member reports the last one as unreachable.
       - alert: KvMeshNotScraped
         expr: up == 0 and on (job, instance) last_over_time(kvmesh_held_ratio[1d])

@@ -24,6 +24,7 @@ class AlertRulesTest {
     private static final int END_SECONDS = 720;
     private static final String LATENCY = "kvmesh_call_latency_seconds{kind=\"read\",quantile=\"0.99\"}";
     private static final String CALLS = "kvmesh_calls_total{kind=\"read\"}";
+    private static final String EXPIRY = "kvmesh_certificate_expiry_seconds{use=\"mesh\"}";
     private static final String HINTS = "kvmesh_hints_waiting";
 
     /** @param valueAt by the second; NaN where the series has ended */
@@ -40,6 +41,8 @@ class AlertRulesTest {
             story("KvMeshCompactionBehind", step("kvmesh_compaction_pending_bytes", 4e9, 5e9)),
             story("KvMeshHintsGrowing", new Series(HINTS, second -> Math.max(TROUBLE_SECONDS, second))),
             story("", step(HINTS, 0, 5_000)),
+            story("KvMeshCertificateExpiring", new Series(EXPIRY, second -> 14 * 86_400.0 + TROUBLE_SECONDS - second)),
+            story("KvMeshCertificateExpiring", step(EXPIRY, 30 * 86_400.0, -1)),
             story("KvMeshNotScraped", step("up", 1, 0), step("kvmesh_held_ratio", 1, Double.NaN)),
             story("", step("up", 1, 0)));
 

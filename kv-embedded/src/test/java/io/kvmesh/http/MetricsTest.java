@@ -91,10 +91,15 @@ class MetricsTest {
             Admin admin = mesh.stores.get(0).admin();
             await().untilAsserted(() -> assertThat(
                             namesIn(Path.of("../docs/monitoring.md"), "(?m)(?<=^\\| `|`, `)kvmesh_\\w+"))
-                    .containsExactlyInAnyOrderElementsOf(
-                            admin.metrics().stream().map(Metric::name).toList()));
-            assertThat(admin.metrics().stream().map(Metric::name)).containsAll(namesIn(RULES, "kvmesh_\\w+"));
+                    .containsExactlyInAnyOrderElementsOf(namesWithThoseOfTls(admin)));
+            assertThat(namesWithThoseOfTls(admin)).containsAll(namesIn(RULES, "kvmesh_\\w+"));
         }
+    }
+
+    /** The members of this test have no certificates, and so lack one metric. */
+    private static List<String> namesWithThoseOfTls(Admin admin) {
+        return Stream.concat(admin.metrics().stream().map(Metric::name), Stream.of("kvmesh_certificate_expiry_seconds"))
+                .toList();
     }
 
     @Test
