@@ -73,6 +73,8 @@ class BlockingCallersTest {
         allSucceed(key -> assertThat(map.getAll(List.of(key, -1))).hasSize(2));
         allSucceed(key -> map.putAll(Map.of(key, 3)));
         allSucceed(key -> assertThat(map.batch().get(key).run().get(0).value()).isEqualTo(3));
+        allSucceed(key -> assertThat(map.isEmpty()).isFalse());
+        allSucceed(key -> assertThat(map.size()).isEqualTo(CALLERS + 1));
         allSucceed(map::delete);
 
         assertThat(map).containsOnlyKeys(-1);
