@@ -259,7 +259,7 @@ final class Connections implements AutoCloseable {
     }
 
     private void sendToTriage(long nowNanos) {
-        for (Connection connection : workers.ready) {
+        for (Connection connection : List.copyOf(workers.ready)) {
             if (!connection.isTriaged
                     && nowNanos - connection.readySinceNanos > STALL_NANOS
                     && workers.ready.remove(connection)) {

@@ -16,9 +16,19 @@ import javax.net.ssl.SSLException;
 /** Finds out in memory what would make every request fail, so that the store does not open with it. Stateless. */
 final class StartupChecks {
     /** A sound request, and one with malformed JSON, which takes other calls of the parser. */
-    private static final String REQUESTS = "PUT / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n"
-            + "c\r\n{\"a\":[1.5]} \r\n0\r\n\r\n"
-            + "PUT / HTTP/1.1\r\nContent-Length: 4\r\nConnection: close\r\n\r\n1 []";
+    private static final String REQUESTS = """
+            PUT / HTTP/1.1
+            Transfer-Encoding: chunked
+
+            b
+            {"a":[1.5]}
+            0
+
+            PUT / HTTP/1.1
+            Content-Length: 4
+            Connection: close
+
+            1 []""".replace("\n", "\r\n");
 
     private StartupChecks() {}
 

@@ -159,7 +159,7 @@ final class Wire {
 
     private void send(ByteBuffer packet) throws IOException {
         client.await();
-        client.out().write(packet.array(), 0, packet.position());
+        client.out().write(packet.array(), packet.arrayOffset(), packet.position());
         packet.clear();
     }
 
