@@ -12,12 +12,12 @@ import java.util.stream.IntStream;
 public final class Availability {
     private Availability() {}
 
-    /** @param answers whether a member answers the reads of this one */
+    /** How many partitions cannot be read if only the members answer for which the predicate holds. */
     public static int unreadablePartitions(ClusterView view, ConsistencyLevel level, Predicate<NodeId> answers) {
         return failing(view, partition -> ReplicaPlan.ofRead(view, partition, level), answers);
     }
 
-    /** @param accepts whether a member accepts the writes of this one */
+    /** How many partitions cannot be written if only the members accept for which the predicate holds. */
     public static int unwritablePartitions(ClusterView view, ConsistencyLevel level, Predicate<NodeId> accepts) {
         return failing(view, partition -> ReplicaPlan.ofWrite(view, partition, level), accepts);
     }
