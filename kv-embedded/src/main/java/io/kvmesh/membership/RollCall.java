@@ -167,8 +167,8 @@ final class RollCall {
             NodeId node = told.peer().node();
             AttendanceNote note = told.attendance();
             if (state.standing(node) == null) {
-                // A member without a place in the ring still coordinates calls.
-                return !note.cutOff() || !isThere(node);
+                // A member without a place in the ring still coordinates calls. One that is cut off may be suspected.
+                return !note.cutOff() || note.stopping() || roster.state(node) == MemberState.DEAD;
             }
             return note.ready()
                     && !note.stopping()

@@ -107,8 +107,9 @@ final class PlannedStops {
             case LEAVE -> moving.store().admin().leave();
             case NONE -> {}
         }
-        // No member can allow for a start or a leave of which it has not heard yet.
-        cluster.runFor(POLL_PAUSE);
+        // No member can allow for a start or a leave of which it has not heard yet. Behind a cut, the news of a
+        // member without a place in the ring takes rounds of gossip.
+        cluster.runFor(isCut && move == Move.JOIN ? DETECTION_TIME : POLL_PAUSE);
         if (!isCut && (move == Move.JOIN || move == Move.LEAVE) && random.chance(0.7)) {
             closeDuringMove(members);
         } else {
