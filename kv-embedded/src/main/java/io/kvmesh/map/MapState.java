@@ -185,7 +185,7 @@ public final class MapState<K, V> {
         return renewals != null;
     }
 
-    /** Writes a value with the TTL of these levels and the idle time of the map. A view with a TTL of zero has neither. */
+    /** Writes a value with the TTL of these levels and the map's idle time. A view with a TTL of zero gives neither. */
     <R> Step<R> writing(byte[] value, @Nullable R result, Levels levels) {
         long idleMicros = agreement.idleMicros();
         return idleMicros == Cell.NEVER || levels.timeToLiveMicros() == Cell.NEVER

@@ -261,7 +261,7 @@ class IdleTimeTest {
         cluster.join(Duration.ofMinutes(1));
     }
 
-    /** After its restart the replica's floor is above the write, and compaction has turned its copy into a tombstone. */
+    /** After its restart the replica's floor is above the write. */
     @KvSim(members = 3, seeds = 2)
     @Tag("slow")
     void aReplicaThatMissedARenewalGetsItByAHint(SimCluster cluster) {

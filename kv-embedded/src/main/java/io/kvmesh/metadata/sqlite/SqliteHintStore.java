@@ -137,8 +137,8 @@ public final class SqliteHintStore implements HintStore {
     private void add(Hint hint) throws SQLException {
         Cell cell = hint.cell();
         PreparedStatement insert = statements.of("INSERT INTO hint"
-                + " (target, map, storage_key, stamp, origin, expiry, value, created, bytes, decided, idle_limit, extension)"
-                + " VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)");
+                + " (target, map, storage_key, stamp, origin, expiry, value, created, bytes, decided,"
+                + " idle_limit, extension) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)");
         insert.setLong(1, hint.target().value());
         insert.setLong(2, hint.map().value());
         insert.setBytes(3, hint.key().bytes());

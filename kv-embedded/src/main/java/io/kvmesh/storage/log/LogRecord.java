@@ -14,7 +14,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Flags (1), key size (varint), key, stamp less that of the record before it (signed varint; not in the first record
  * of a frame), expiry less stamp (signed varint, if flagged), limit and extension of an idle time (varints, if
- * flagged), origin (8, if it is another member than the one whose log this is), value size (varint) and value (not in a tombstone).
+ * flagged), origin (8, if it is another member than the one whose log this is), value size (varint) and value
+ * (not in a tombstone).
  */
 final class LogRecord {
     private static final int FLAG_TOMBSTONE = 1;
