@@ -43,7 +43,7 @@ public interface Admin {
     Watch watchHealth(Consumer<Health> listener);
 
     /**
-     * Whether this member may be closed without a key becoming unavailable at QUORUM: all members of the ring are alive,
+     * Whether this member may be closed without a key becoming unavailable at QUORUM: all ring members are alive,
      * count and reach each other, none joins, leaves or is being closed, and the others can go on without this one.
      * They can if they are a quorum of each key by themselves, which takes three copies, or if the ring is two members
      * that both hold everything.

@@ -494,7 +494,7 @@ public final class Coordinator implements Settler {
     }
 
     /**
-     * Makes replicas refuse a map for ever, and delete its cells. One drop record goes to each set of replicas, so every
+     * Makes replicas refuse a map for ever and delete its cells. One drop record goes to each set of replicas, so every
      * quorum for a key of the map has a member that refuses it. Waits for the replicas.
      */
     public void drop(MapDescriptor map) {

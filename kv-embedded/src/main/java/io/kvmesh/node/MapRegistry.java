@@ -340,7 +340,7 @@ final class MapRegistry {
         return List.copyOf(names);
     }
 
-    /** Learns what others have agreed on about the open maps, and about some of the other stored ones. Does not wait. */
+    /** Fetches the agreed schemas of the open maps, and of some other stored ones. Does not wait. */
     void refresh() {
         forgetEnded();
         List<MapState<?, ?>> open;

@@ -280,7 +280,7 @@ final class MemberClocks {
             return new TreeSet<>(aheadMicros.keySet());
         }
 
-        /** Whether a member's clock is so far behind that it rejects this member's writes, with no majority to go by. */
+        /** Whether a member with a late clock rejects this member's writes, with no majority to go by. */
         boolean rejectsOwnTimestamps(NodeId node) {
             return !isAgreed && aheadMicros.getOrDefault(node, 0L) < -HybridClock.AHEAD_MICROS_MAX;
         }
