@@ -6,6 +6,7 @@ import io.kvmesh.api.StoreException;
 import io.kvmesh.gossip.EndpointState;
 import io.kvmesh.gossip.EndpointState.AttendanceNote;
 import io.kvmesh.gossip.EndpointState.EndpointStatus;
+import io.kvmesh.gossip.Place;
 import io.kvmesh.gossip.Roster;
 import io.kvmesh.membership.Membership.Owed;
 import io.kvmesh.metadata.NodeStoreException;
@@ -167,6 +168,9 @@ final class RollCall {
             NodeId node = told.peer().node();
             AttendanceNote note = told.attendance();
             if (state.standing(node) == null) {
+                if (isThere(node) && isAboutToJoin(told, state)) {
+                    return false;
+                }
                 // A member without a place in the ring still coordinates calls. One that is cut off may be suspected.
                 return !note.cutOff() || note.stopping() || roster.state(node) == MemberState.DEAD;
             }
@@ -176,6 +180,15 @@ final class RollCall {
                     && told.status() != EndpointStatus.LEAVING
                     && told.ring().epoch().equals(state.epoch());
         });
+    }
+
+    /** A successor is left out: with a wrong setting it waits for ever, and otherwise the ring has a dead member. */
+    private static boolean isAboutToJoin(EndpointState told, RingState state) {
+        Place place = told.place();
+        return told.status() == EndpointStatus.JOINING
+                && told.ring().epoch().lineage() == state.epoch().lineage()
+                && place != null
+                && place.replaces() == null;
     }
 
     /** Whether a member that is to go on without this one has not taken that state over yet, as for its read leases. */

@@ -2,6 +2,7 @@ package io.kvmesh.testkit.campaign;
 
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.KvMap;
+import io.kvmesh.api.MemberState;
 import io.kvmesh.api.RingInfo;
 import io.kvmesh.runtime.RandomSource;
 import io.kvmesh.testkit.SimCluster;
@@ -106,6 +107,9 @@ final class PlannedStops {
             case JOIN, RESTART -> moving.start();
             case LEAVE -> moving.store().admin().leave();
             case NONE -> {}
+        }
+        if (move == Move.JOIN && !isCut) {
+            waitFor(this::haveAllMet, DETECTION_TIME);
         }
         // No member can allow for a start or a leave of which it has not heard yet. Behind a cut, the news of a
         // member without a place in the ring takes rounds of gossip.
@@ -227,6 +231,12 @@ final class PlannedStops {
 
     private void fail(String text) {
         violations.add(new Violation(CHECKER, text, cluster.loop().nowNanos(), List.of()));
+    }
+
+    private boolean haveAllMet() {
+        return cluster.members().stream()
+                .flatMap(member -> member.store().admin().members().stream())
+                .allMatch(seen -> seen.state() == MemberState.ALIVE);
     }
 
     private boolean areAllSafe() {
