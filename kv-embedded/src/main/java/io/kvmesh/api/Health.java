@@ -6,23 +6,29 @@ import java.util.List;
  * The condition of a store. Immutable.
  *
  * @param problems a sentence each, empty exactly when the status is OK
- * @param available whether all keys can be read through this member at the store's read level. It is false with
- *     {@link Status#CLOSED}, and with {@link Status#READ_ONLY} when reads fail as well as writes
  */
-public record Health(Status status, List<String> problems, boolean available) {
+public record Health(Status status, List<String> problems) {
+    /** How the problem begins that tells of failing reads. A further component would break record patterns. */
+    private static final String READS_FAIL = "reads at ";
+
     public Health {
         problems = List.copyOf(problems);
     }
 
-    /** The health of a store that is available unless it is closed. */
-    public Health(Status status, List<String> problems) {
-        this(status, problems, status != Status.CLOSED);
+    /**
+     * Whether all keys can be read through this member at the store's read level. It is false with {@link
+     * Status#CLOSED}, and with {@link Status#READ_ONLY} when reads fail as well as writes.
+     */
+    public boolean available() {
+        return status == Status.READ_ONLY
+                ? problems.stream().noneMatch(problem -> problem.startsWith(READS_FAIL))
+                : status != Status.CLOSED;
     }
 
     /** The status and the problems. An open store that is not {@link #available()} is called UNAVAILABLE. */
     @Override
     public String toString() {
-        String label = available || status == Status.CLOSED ? status.toString() : "UNAVAILABLE";
+        String label = available() || status == Status.CLOSED ? status.toString() : "UNAVAILABLE";
         return problems.isEmpty() ? label : label + ": " + String.join("; ", problems);
     }
 

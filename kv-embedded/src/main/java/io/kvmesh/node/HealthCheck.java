@@ -154,7 +154,7 @@ final class HealthCheck {
         problems.addAll(warnings);
         addMeshProblems(problems);
         if (unreadable > 0 || unwritable > 0 || engine.readOnlyReason().isPresent()) {
-            return new Health(Health.Status.READ_ONLY, problems, unreadable == 0);
+            return new Health(Health.Status.READ_ONLY, problems);
         }
         return new Health(problems.isEmpty() ? Health.Status.OK : Health.Status.DEGRADED, problems);
     }
@@ -178,6 +178,7 @@ final class HealthCheck {
         });
     }
 
+    /** {@link Health#available} recognises the sentence about reads by its first two words. */
     private String failing(String calls, ConsistencyLevel level, int partitions) {
         return calls + " at " + level + " fail for " + partitions + " of " + config.partitions()
                 + " partitions, since too few of their replicas serve this member";
