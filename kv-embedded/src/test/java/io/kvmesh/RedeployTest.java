@@ -11,10 +11,12 @@ import java.lang.ref.ReferenceQueue;
 import java.lang.ref.WeakReference;
 import java.net.URL;
 import java.net.URLClassLoader;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -52,9 +54,33 @@ class RedeployTest {
         }
     }
 
+    /** In a JVM of its own, since the threads and caches that other tests leave in the JDK can keep a loader too. */
     @Test
     @Tag("slow")
     void aClosedMemberLeavesNothingThatKeepsItsClassLoader(@TempDir Path directory) throws Exception {
+        Path output = directory.resolve("output");
+        Process server = new ProcessBuilder(
+                        Path.of(System.getProperty("java.home"), "bin", "java").toString(),
+                        "-XX:TieredStopAtLevel=1",
+                        "-XX:SoftRefLRUPolicyMSPerMB=0",
+                        "-cp",
+                        System.getProperty("java.class.path"),
+                        RedeployTest.class.getName(),
+                        directory.resolve("member").toString())
+                .redirectErrorStream(true)
+                .redirectOutput(output.toFile())
+                .start();
+        try {
+            assertThat(server.waitFor(3, TimeUnit.MINUTES)).isTrue();
+            assertThat(server.exitValue()).as(Files.readString(output)).isZero();
+        } finally {
+            server.destroyForcibly();
+        }
+    }
+
+    /** Deploys the application twice, and fails unless the first class loader is collected. */
+    public static void main(String[] arguments) throws Exception {
+        Path directory = Path.of(arguments[0]);
         ReferenceQueue<ClassLoader> collected = new ReferenceQueue<>();
         Reference<ClassLoader> loader = deploy(directory, collected);
         // JDK 17 caches the record class whose equals was linked last, so the latest deployment always stays.
