@@ -46,10 +46,12 @@ final class PageLoad extends Signal {
 
     private @Nullable ScanPage page;
     private Set<Key> doubtful = Set.of();
-    private @Nullable NodeId failed;
-    private String failure = "";
+    private @Nullable FailedRequest failure;
     /** Who was asked last and has not answered. */
     private final TreeSet<NodeId> silent = new TreeSet<>();
+
+    /** @param reason goes behind the replica's name: "is not connected" */
+    record FailedRequest(NodeId replica, String reason) {}
 
     PageLoad(BulkReadClient client, Question question) {
         this.client = client;
@@ -213,8 +215,7 @@ final class PageLoad extends Signal {
             if (isFired() || page != null) {
                 return;
             }
-            failed = replica;
-            failure = reason;
+            failure = new FailedRequest(replica, reason);
         }
         fire();
     }
@@ -238,12 +239,8 @@ final class PageLoad extends Signal {
         return List.copyOf(silent);
     }
 
-    /** Who refused to answer, or cannot be reached. */
-    synchronized @Nullable NodeId failed() {
-        return failed;
-    }
-
-    synchronized String failure() {
+    /** Null unless a replica has refused to answer, or cannot be reached. */
+    synchronized @Nullable FailedRequest failure() {
         return failure;
     }
 }

@@ -130,15 +130,15 @@ final class PageReader {
             if (missing == null) {
                 return loads;
             }
-            NodeId failed = missing.failed();
+            PageLoad.FailedRequest failed = missing.failure();
             if (context.clock().monotonicNanos() - deadlineNanos >= 0 || failed == null) {
                 throw new ReadTimeoutException("a page of map '" + map.name() + "' at " + level
                         + " was not read within "
                         + context.operationTimeoutNanos() / 1_000_000 + " ms"
-                        + (failed == null ? "" : "; member " + failed + " " + missing.failure()) + ". Scan again.");
+                        + (failed == null ? "" : "; member " + failed.replica() + " " + failed.reason()) + ". Scan again.");
             }
             loads.forEach(Signal::fire);
-            silent.add(failed);
+            silent.add(failed.replica());
             await(new Signal(), Math.min(deadlineNanos, context.clock().monotonicNanos() + PAUSE_NANOS));
         }
     }
