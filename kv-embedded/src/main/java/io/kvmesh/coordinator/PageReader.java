@@ -135,7 +135,8 @@ final class PageReader {
                 throw new ReadTimeoutException("a page of map '" + map.name() + "' at " + level
                         + " was not read within "
                         + context.operationTimeoutNanos() / 1_000_000 + " ms"
-                        + (failed == null ? "" : "; member " + failed.replica() + " " + failed.reason()) + ". Scan again.");
+                        + (failed == null ? "" : "; member " + failed.replica() + " " + failed.reason())
+                        + ". Scan again.");
             }
             loads.forEach(Signal::fire);
             silent.add(failed.replica());

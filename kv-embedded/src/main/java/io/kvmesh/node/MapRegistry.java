@@ -273,6 +273,9 @@ final class MapRegistry {
      */
     boolean drop(String name) {
         requireNotOwn(name);
+        List<MapDescriptor> stored = engine.maps().stream()
+                .filter(map -> map.givenName().equals(name))
+                .toList();
         Agreement before = agreements.drop(name, engine.map(MapId.ofName(name)));
         if (before == null) {
             return false;
@@ -280,7 +283,12 @@ final class MapRegistry {
         MapDescriptor dropped = before.descriptor(name);
         release(dropped);
         coordinator.drop(dropped);
-        return !before.dropped();
+        // When two rings merge, the schema of an earlier map of this name can replace that of a later one.
+        List<MapDescriptor> later =
+                stored.stream().filter(map -> map.life() > before.life()).toList();
+        later.forEach(this::release);
+        later.forEach(coordinator::drop);
+        return !before.dropped() || !later.isEmpty();
     }
 
     private void release(MapDescriptor dropped) {

@@ -161,6 +161,7 @@ public final class GivingUp {
             List<MapDescriptor> aside = found.isEmpty() || origin() == HandOver.Origin.THIS_RING
                     ? List.of()
                     : MapExchange.contradicted(seams);
+            aside.forEach(map -> seams.engine().droppedMaps().revoke(map));
             for (int partition : toHand.stream().toArray()) {
                 String failure = handOver(partition, aside);
                 obstacle = failure == null ? obstacle : "partition " + partition + ": " + failure;

@@ -39,7 +39,7 @@ import org.slf4j.LoggerFactory;
  * with what these replicas have, and is not withheld: {@link Origin#OTHER_RING}.
  *
  * <p>A map of another ring that this ring has with other types comes under another name: {@link
- * MapDescriptor#setAside}. What the other ring has agreed on about it, and its clearings, are left behind.
+ * MapDescriptor#setAside}. Its schema, its partition tombstones and its drop records are left behind.
  *
  * <p>A partition is given to those replicas that are alive, to be read, even if others are not; then it is to be handed
  * over again.
@@ -180,6 +180,7 @@ public final class HandOver {
         for (MapDescriptor other : others) {
             if (in.equals(Clearings.MAP)) {
                 keys.add(Clearings.key(other.id(), partition));
+                keys.add(Clearings.dropKey(other.id(), partition));
             } else if (in.name().equals(MapDescriptor.AGREEMENTS_NAME)) {
                 keys.add(Key.of(
                         partition, new Codecs(List.of()).keyCodec(String.class).encode(other.givenName())));

@@ -115,6 +115,11 @@ public final class Clearings {
         }
     }
 
+    /** See {@link DroppedMaps#revoke}. */
+    void revokeDrop(MapId map) {
+        of(map).dropped = false;
+    }
+
     /** Takes note of all records that there are. */
     void load(MapStore store) {
         records = store;

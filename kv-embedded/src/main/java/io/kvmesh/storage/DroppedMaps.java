@@ -1,6 +1,7 @@
 package io.kvmesh.storage;
 
 import io.kvmesh.api.MapSpecMismatchException;
+import io.kvmesh.api.StoreException;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.MapId;
 import io.kvmesh.runtime.Job;
@@ -72,6 +73,29 @@ public final class DroppedMaps {
         }
     }
 
+    /**
+     * Makes a dropped map an empty one, because another ring has a map with its identity and other types, to which the
+     * drop does not apply. No effect on a map that is not dropped.
+     *
+     * @throws StoreException if cells of the dropped map are still stored; they are gone soon
+     */
+    public void revoke(MapDescriptor map) {
+        opening.appendLock.lock();
+        try {
+            if (!contains(map.id())) {
+                return;
+            }
+            if (!release(opening.maps.require(map.id()))) {
+                releaseSoon();
+                throw new StoreException("the dropped map '" + map.givenName() + "' is still being deleted");
+            }
+            opening.clearings.revokeDrop(map.id());
+            opening.addMap(map, List.of());
+        } finally {
+            opening.appendLock.unlock();
+        }
+    }
+
     /** Called once for each map, under the append lock. */
     void onDropped(MapId map) {
         Consumer<MapDescriptor> present = listener;
@@ -108,6 +132,10 @@ public final class DroppedMaps {
     private boolean release(MapStore map) {
         opening.appendLock.lock();
         try {
+            if (!map.cleared().isDropped()) {
+                // The drop was revoked meanwhile.
+                return true;
+            }
             if (map.canRotate() && !opening.latch.isClosed()) {
                 map.rotate(opening.log.endPosition());
             }

@@ -57,6 +57,7 @@ final class MapCatalog {
         ensureOpen.run();
         MapStore known = maps.find(map.id());
         if (known != null && !known.descriptor().equals(map)) {
+            opening.dropped.revoke(known.descriptor());
             onRedefined.accept(map);
         }
         synchronized (this) {

@@ -59,6 +59,65 @@ class DroppedMapsTest {
         assertThat(member.store().maps()).doesNotContain("big");
     }
 
+    /** Members 0 and 1 are one ring, and members 2 and 3 a younger one. */
+    private static SimCluster twoRings() {
+        SimCluster cluster =
+                SimCluster.of(4).configure(builder -> builder.partitions(16)).seed(5);
+        cluster.network().halves();
+        cluster.members().forEach(SimMember::start);
+        cluster.settle();
+        return cluster;
+    }
+
+    private static void mergeRings(SimCluster cluster) {
+        cluster.network().heal();
+        cluster.awaitAllAlive();
+        cluster.settle();
+    }
+
+    @Test
+    void aDropInTheYoungerRingSparesAMapOfOtherTypesInTheOlderOne() {
+        try (SimCluster cluster = twoRings()) {
+            Map<String, String> entries = new TreeMap<>();
+            for (int i = 0; i < 40; i++) {
+                entries.put("k" + i, "text");
+            }
+            open(cluster.member(0)).putAll(entries);
+            cluster.member(3).store().map("m", String.class, Long.class).set("k0", 7L);
+            cluster.member(3).store().drop("m");
+
+            mergeRings(cluster);
+
+            for (SimMember member : cluster.members()) {
+                assertThat(new TreeMap<>(open(member).with(ConsistencyLevel.ONE)))
+                        .isEqualTo(entries);
+            }
+            cluster.finish();
+        }
+    }
+
+    @Test
+    void aDropAfterTwoRingsHaveMergedEndsTheLatestMapOfItsName() {
+        try (SimCluster cluster = twoRings()) {
+            open(cluster.member(0)).set("first", "value");
+            cluster.member(0).store().drop("m");
+            open(cluster.member(0)).set("second", "value");
+            cluster.settle();
+            for (int older = 0; older < 2; older++) {
+                cluster.member(older).kill();
+                cluster.member(older).start();
+                cluster.settle();
+            }
+            open(cluster.member(3)).set("younger", "value");
+            mergeRings(cluster);
+
+            assertThat(cluster.member(0).store().drop("m")).isTrue();
+
+            assertThat(open(cluster.member(1))).isEmpty();
+            cluster.finish();
+        }
+    }
+
     @KvSim(members = 3, seeds = 3)
     void handlesOnAllMembersHaveEndedWhenDropReturns(SimCluster cluster) {
         KvMap<String, String> first = open(cluster.member(1));
