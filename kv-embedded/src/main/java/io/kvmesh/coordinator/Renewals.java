@@ -67,6 +67,14 @@ public final class Renewals {
 
     /** As {@link #renew} of each key, with many renewals under way at a time. Puts the results into the array. */
     public void renewAll(List<Key> keys, @Nullable Cell[] cells, ConsistencyLevel level) {
+        try {
+            renewInWindows(keys, cells, level);
+        } catch (KvException e) {
+            onFailed(keys.get(0), e);
+        }
+    }
+
+    private void renewInWindows(List<Key> keys, @Nullable Cell[] cells, ConsistencyLevel level) {
         BulkCalls.Writes writes = coordinator.bulk().writes();
         Map<Integer, Renewal> started = new TreeMap<>();
         for (int i = 0; i < cells.length; i++) {
