@@ -389,6 +389,8 @@ class RepairStoriesTest {
                 written = true;
             } catch (WriteTimeoutException e) {
                 assertThat(e.retryable()).isTrue();
+                // Without a connection the call fails at once, and dialling again takes time.
+                cluster.runFor(Duration.ofMillis(10));
             }
         }
     }
