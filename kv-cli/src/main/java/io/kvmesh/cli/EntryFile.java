@@ -324,6 +324,9 @@ final class EntryFile {
      * nothing in the key's cell, or has quotes in every cell, also in those of numbers.
      */
     private static boolean isBlankEntry(List<@Nullable String> cells, Header header, Columns columns) {
+        if (cells.size() < 2 || (header.names.contains(Columns.VALUE) && !columns.holdsText(Columns.VALUE))) {
+            return false;
+        }
         for (int i = 0; i < header.names.size(); i++) {
             String column = header.names.get(i);
             String cell = i < cells.size() ? cells.get(i) : null;

@@ -376,6 +376,13 @@ class KvTest {
     }
 
     @Test
+    void blankRowsAreNoEntriesOfAMapOfNumbers() throws IOException {
+        KvMap<String, Long> map = store.map("blank-numbers", String.class, Long.class);
+        done("import", map.name(), fileOf("key,value\na,1\n  \n ,\n\032".getBytes(StandardCharsets.UTF_8)));
+        assertThat(new HashMap<>(map)).isEqualTo(Map.of("a", 1L));
+    }
+
+    @Test
     void blankTextsAreAnEntryAndAnEmptyRowIsNone() throws IOException {
         KvMap<String, String> map = store.map("rows", String.class, String.class);
         String emptyRows = "key,value,ttl\n,,\n\"\",\"\",\"\"\n   \n";
