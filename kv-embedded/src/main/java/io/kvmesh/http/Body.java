@@ -37,6 +37,9 @@ final class Body {
     /** After that it is there as a string, and as the value that it stands for. */
     private static final int KEPT_COPIES = 2;
 
+    /** A growing buffer and the copy that replaces it. */
+    private static final int BUFFER_COPIES = 3;
+
     /** Many small objects take so many times their text, beside the copies. */
     private static final int SMALL_PARTS_COPIES = 18;
 
@@ -186,7 +189,12 @@ final class Body {
             if (bytes.size() + left > expectedBytes) {
                 expectedBytes = Math.min(bytesMax, Math.max(CHUNKED_LARGE_BYTES, 2 * (bytes.size() + left)));
                 client.stopAwaiting();
-                expect(expectedBytes, partsBytesMax);
+                if (expectedBytes <= CHUNKED_LARGE_BYTES) {
+                    expect(expectedBytes, partsBytesMax);
+                } else {
+                    // Only the buffer until the size is known, or two large uploads would want the whole budget.
+                    client.memory().expect(BUFFER_COPIES * expectedBytes);
+                }
                 client.await();
             }
             while (left > 0) {
@@ -208,6 +216,8 @@ final class Body {
                 throw new IOException("a condition belongs in the head, not behind the body");
             }
         }
+        client.stopAwaiting();
+        expect(bytes.size(), partsBytesMax);
         return bytes.toByteArray();
     }
 

@@ -3,18 +3,24 @@ package io.kvmesh.http;
 import io.kvmesh.api.HttpLimits;
 import io.kvmesh.api.StoreException;
 import java.io.ByteArrayInputStream;
+import java.io.EOFException;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
 import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLEngine;
 import javax.net.ssl.SSLException;
+import javax.net.ssl.SSLSocket;
 
-/** Finds out in memory what would make every request fail, so that the store does not open with it. Stateless. */
+/** Finds out early what would make every request fail, so that the store does not open with it. Stateless. */
 final class StartupChecks {
+    private static final int HANDSHAKE_MILLIS_MAX = 10_000;
+
     /** A sound request, and one with malformed JSON, which takes other calls of the parser. */
     private static final String REQUESTS = """
             PUT / HTTP/1.1
@@ -66,30 +72,35 @@ final class StartupChecks {
     }
 
     /**
-     * Answers a handshake up to the point where the server shows its certificate.
+     * Answers a handshake up to the point where the server shows its certificate. That takes a socket, as on the port
+     * itself, because a plain {@code X509KeyManager} gives its key to no {@link SSLEngine}.
      *
      * @throws StoreException if the context has no key
      */
     static void requireKey(SSLContext tls) {
-        try {
-            SSLEngine client = tls.createSSLEngine();
-            client.setUseClientMode(true);
-            SSLEngine server = tls.createSSLEngine();
-            server.setUseClientMode(false);
-            ByteBuffer packet = ByteBuffer.allocate(client.getSession().getPacketBufferSize());
-            ByteBuffer nothing = ByteBuffer.allocate(0);
-            client.wrap(nothing, packet);
-            server.unwrap(packet.flip(), nothing);
-            for (Runnable task = server.getDelegatedTask(); task != null; task = server.getDelegatedTask()) {
-                task.run();
-            }
-            server.wrap(nothing, packet.clear());
+        InetAddress loopback = InetAddress.getLoopbackAddress();
+        try (ServerSocket port = new ServerSocket(0, 1, loopback);
+                Socket client = new Socket(loopback, port.getLocalPort());
+                Socket server = port.accept()) {
+            SSLEngine engine = tls.createSSLEngine();
+            engine.setUseClientMode(true);
+            ByteBuffer hello = ByteBuffer.allocate(engine.getSession().getPacketBufferSize());
+            engine.wrap(ByteBuffer.allocate(0), hello);
+            client.getOutputStream().write(hello.array(), 0, hello.position());
+            client.shutdownOutput();
+            server.setSoTimeout(HANDSHAKE_MILLIS_MAX);
+            ((SSLSocket) tls.getSocketFactory().createSocket(server, null, true)).startHandshake();
         } catch (SSLException | RuntimeException e) {
-            throw new StoreException(
-                    "cannot serve HTTP: the SSLContext of httpTls has no key with which this member could identify"
-                            + " itself (" + e.getMessage() + "); init it with the key managers of a key store that"
-                            + " has one",
-                    e);
+            // A server that has shown its certificate waits for the client, whose output has ended.
+            if (!(e.getCause() instanceof EOFException)) {
+                throw new StoreException(
+                        "cannot serve HTTP: the SSLContext of httpTls has no key with which this member could"
+                                + " identify itself (" + e.getMessage() + "); init it with the key managers of a key"
+                                + " store that has one",
+                        e);
+            }
+        } catch (IOException e) {
+            throw new StoreException("cannot serve HTTP: a handshake over loopback failed: " + e.getMessage(), e);
         }
     }
 

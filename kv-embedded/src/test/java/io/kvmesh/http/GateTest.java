@@ -164,6 +164,21 @@ class GateTest {
     }
 
     @Test
+    @Tag("slow")
+    void aKeyManagerThatServesOnlySocketsIsEnough() throws Exception {
+        SSLContext tls = Certificates.withPlainKeyManager(directory, "localhost");
+        try (KvStore store = Http.store(directory.resolve("data"))
+                .http("localhost", 0)
+                .httpTls(tls)
+                .open()) {
+            Http http = new Http(
+                    store.httpAddress().orElseThrow(),
+                    HttpClient.newBuilder().sslContext(tls).build());
+            assertThat(http.get("/health/ready").status()).isEqualTo(200);
+        }
+    }
+
+    @Test
     void aStoreWhoseTlsHasNoKeyDoesNotOpen() throws Exception {
         SSLContext keyless = SSLContext.getInstance("TLS");
         keyless.init(null, new TrustManager[0], null);

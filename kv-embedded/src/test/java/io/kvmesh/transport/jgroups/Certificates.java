@@ -3,15 +3,19 @@ package io.kvmesh.transport.jgroups;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.io.InputStream;
+import java.lang.reflect.Proxy;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.KeyStore;
 import java.security.cert.CertificateException;
 import java.security.cert.X509Certificate;
 import java.util.concurrent.TimeUnit;
+import java.util.function.UnaryOperator;
+import javax.net.ssl.KeyManager;
 import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManager;
+import javax.net.ssl.X509KeyManager;
 import javax.net.ssl.X509TrustManager;
 
 /** Makes certificates for tests with the keytool of the JDK. Stateless. */
@@ -33,6 +37,19 @@ public final class Certificates {
 
     /** @param onDialled what a dialling member does before it looks at the certificate of the other side */
     static SSLContext selfSigned(Path directory, String name, Runnable onDialled) throws Exception {
+        return selfSigned(directory, name, onDialled, UnaryOperator.identity());
+    }
+
+    /** As {@link #selfSigned}, with a key manager that implements only {@link X509KeyManager}, as wrappers often do. */
+    public static SSLContext withPlainKeyManager(Path directory, String name) throws Exception {
+        return selfSigned(directory, name, () -> {}, manager -> (KeyManager) Proxy.newProxyInstance(
+                Certificates.class.getClassLoader(),
+                new Class<?>[] {X509KeyManager.class},
+                (proxy, method, arguments) -> method.invoke(manager, arguments)));
+    }
+
+    private static SSLContext selfSigned(
+            Path directory, String name, Runnable onDialled, UnaryOperator<KeyManager> wrapper) throws Exception {
         Path file = directory.resolve(name + ".p12");
         if (!Files.exists(file)) {
             makeKeys(file, name, "+0d", 3650);
@@ -45,7 +62,10 @@ public final class Certificates {
         own.init(keys, PASSWORD.toCharArray());
         SSLContext context = SSLContext.getInstance("TLS");
         X509Certificate certificate = (X509Certificate) keys.getCertificate(name);
-        context.init(own.getKeyManagers(), new TrustManager[] {new Trust(certificate, onDialled)}, null);
+        context.init(
+                new KeyManager[] {wrapper.apply(own.getKeyManagers()[0])},
+                new TrustManager[] {new Trust(certificate, onDialled)},
+                null);
         return context;
     }
 
