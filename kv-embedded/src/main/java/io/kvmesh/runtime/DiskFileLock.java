@@ -104,7 +104,7 @@ final class DiskFileLock implements FileLock {
                                 .putLong(0, token)
                                 .putLong(Long.BYTES, ProcessHandle.current().pid()),
                         0);
-                MappedByteBuffer content = channel.map(FileChannel.MapMode.READ_WRITE, 0, Long.BYTES);
+                MappedByteBuffer content = channel.map(FileChannel.MapMode.READ_WRITE, 0, CONTENT_BYTES);
                 return new DiskFileLock(file, property, channel, regions, token, content);
             });
         });
@@ -255,6 +255,7 @@ final class DiskFileLock implements FileLock {
                 MappedByteBuffer present = content;
                 if (present != null && isHeld()) {
                     LONGS.setVolatile(present, 0, FREE);
+                    LONGS.setVolatile(present, Long.BYTES, FREE);
                 }
                 content = null;
                 channel.close();
