@@ -45,6 +45,8 @@ class ForgottenMembersTest {
                     .isNotNegative();
             leave(mesh, i);
         }
+        // The last one to leave runs until its close has ended, and has not met all who left before it.
+        assertThat(mesh.runUntil(() -> mesh.running().size() == 3, MINUTE)).isNotNegative();
         for (TestMember member : mesh.running()) {
             assertThat(member.membership.view().members()).hasSize(6);
         }

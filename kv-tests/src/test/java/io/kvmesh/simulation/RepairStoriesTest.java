@@ -424,7 +424,8 @@ class RepairStoriesTest {
         }
         cluster.runFor(LONG_ABSENCE);
         cluster.network().heal();
-        cluster.awaitAllAlive();
+        // Gossip can report a member as alive before this one has dialled it again.
+        cluster.runUntil("all are connected", cluster.member(1).store().admin()::isSafe, REPAIR_LIMIT);
         assertThat(repair(1).problems()).isEmpty();
         assertThat(content(2)).hasSize(KEYS).isEqualTo(content(0)).isEqualTo(content(1));
     }
