@@ -26,6 +26,7 @@ class FreshJvmTest {
     }
 
     @Tag("long")
+    @Tag("serial")
     @Test
     void aStoreThatIsAloneIsAsQuietOnJdk25() throws IOException {
         OpenBench.Probe probe = OpenBench.probe(jdk25());
@@ -35,6 +36,7 @@ class FreshJvmTest {
 
     @Test
     @Tag("long")
+    @Tag("serial")
     void aMeshOnJdk25WritesAndReadsAndPrintsNothingToItsStandardError() throws IOException {
         Path javaHome = jdk25();
         try (MeshProcesses mesh = new MeshProcesses(directory, javaHome)) {
