@@ -68,6 +68,15 @@ class RepairStoriesTest {
         }
     }
 
+    /** Gossip can report a member as alive through a third one, a moment before it has been dialled again. */
+    private void healAndReconnect() {
+        cluster.network().heal();
+        cluster.awaitAllAlive();
+        for (SimMember member : cluster.running()) {
+            cluster.runUntil("all members are connected", member.store().admin()::isSafe, Duration.ofSeconds(10));
+        }
+    }
+
     private RepairResult repair(int member) {
         CompletableFuture<RepairResult> repair =
                 cluster.member(member).store().admin().startRepair("m");
@@ -106,8 +115,7 @@ class RepairStoriesTest {
         }
         map(1).set("k" + KEYS, "first");
         cluster.runFor(LONG_ABSENCE);
-        cluster.network().heal();
-        cluster.awaitAllAlive();
+        healAndReconnect();
         assertThat(own(2).get("k7")).isEqualTo("old");
 
         RepairResult result = repair((int) (seed % 3));
@@ -133,8 +141,7 @@ class RepairStoriesTest {
         }
         cluster.settle();
         cluster.members().forEach(member -> member.store().admin().flush());
-        cluster.network().heal();
-        cluster.awaitAllAlive();
+        healAndReconnect();
         cluster.member(0).disk().faults().use(IoFaultRates.NONE.withReadFailures(0.02));
         RepairResult halfway = repair(0);
         assertThat(halfway.isComplete()).isFalse();
@@ -156,8 +163,7 @@ class RepairStoriesTest {
             own((i + 1) % 5).set("k" + (i + 1), "of " + (i + 1) % 5);
         }
         cluster.runFor(LONG_ABSENCE);
-        cluster.network().heal();
-        cluster.awaitAllAlive();
+        healAndReconnect();
 
         assertThat(repair(3).problems()).isEmpty();
 
@@ -220,8 +226,7 @@ class RepairStoriesTest {
         map(0).delete("k");
         // Too long ago for the catch-up after the loss of power.
         cluster.runFor(Duration.ofMinutes(3));
-        cluster.network().heal();
-        cluster.awaitAllAlive();
+        healAndReconnect();
         assertThat(own(2).get("k")).isEqualTo("v");
 
         assertThat(repair(repairing).isComplete()).isTrue();
@@ -267,8 +272,7 @@ class RepairStoriesTest {
             flushAll();
         }
         cluster.settle();
-        cluster.network().heal();
-        cluster.awaitAllAlive();
+        healAndReconnect();
         cluster.runUntil(
                 "no hint is left",
                 () -> holder.store().admin().hints().targets().isEmpty(),
@@ -352,8 +356,7 @@ class RepairStoriesTest {
             map((member + 1) % 3).set("k" + i, "new");
         }
         cluster.runFor(LONG_ABSENCE);
-        cluster.network().heal();
-        cluster.awaitAllAlive();
+        healAndReconnect();
     }
 
     @Seeds({14, 15, 16})
@@ -405,8 +408,7 @@ class RepairStoriesTest {
             map(1).set("k" + i, "v");
         }
         cluster.runFor(LONG_ABSENCE);
-        cluster.network().heal();
-        cluster.awaitAllAlive();
+        healAndReconnect();
         // Who hears of each other through a third member is not connected yet.
         cluster.settle();
         assertThat(repair(0).problems()).isEmpty();
@@ -423,9 +425,7 @@ class RepairStoriesTest {
             own(i % 2 == 0 ? 2 : 0).set("k" + i, large + i);
         }
         cluster.runFor(LONG_ABSENCE);
-        cluster.network().heal();
-        // Gossip can report a member as alive before this one has dialled it again.
-        cluster.runUntil("all are connected", cluster.member(1).store().admin()::isSafe, REPAIR_LIMIT);
+        healAndReconnect();
         assertThat(repair(1).problems()).isEmpty();
         assertThat(content(2)).hasSize(KEYS).isEqualTo(content(0)).isEqualTo(content(1));
     }
