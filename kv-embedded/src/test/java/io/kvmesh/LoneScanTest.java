@@ -19,6 +19,7 @@ import java.util.TreeMap;
 import org.assertj.core.data.Percentage;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -110,6 +111,7 @@ class LoneScanTest {
 
     /** Keys are spread by their hash, so this says the same each time. */
     @Test
+    @Tag("slow")
     void theSizeIsExactForFewKeysAndEstimatedForMany() {
         KvMap<Integer, Integer> map = store.map("numbers", Integer.class, Integer.class);
         assertThat(map.estimatedSize()).isZero();

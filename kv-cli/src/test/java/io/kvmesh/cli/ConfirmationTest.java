@@ -58,6 +58,7 @@ class ConfirmationTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"clear", "drop"})
+    @Tag("slow")
     void dataIsDestroyedOnlyAfterAYes(String verb) {
         try (KvStore store = builder("alone").open()) {
             KvMap<String, String> map = store.map("m", String.class, String.class);

@@ -169,6 +169,7 @@ class KvTest {
     }
 
     @Test
+    @Tag("slow")
     void aMemberThatWantsATokenOrIsGoneHasItsExitCode(@TempDir Path other) throws IOException {
         Path token = Files.writeString(other.resolve("token"), "a-secret-of-this-test\r\n");
         Serve serve = new Serve();
@@ -274,6 +275,7 @@ class KvTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"csv", "jsonl"})
+    @Tag("slow")
     void whatIsExportedIsImportedAsItWas(String ending) throws IOException {
         KvMap<String, City> odd = store.map("odd-" + ending, String.class, City.class);
         List<String> texts =

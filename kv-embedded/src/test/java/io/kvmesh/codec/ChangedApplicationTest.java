@@ -67,6 +67,7 @@ class ChangedApplicationTest {
     }
 
     @Test
+    @Tag("slow")
     void aValueThatCannotBeDecodedCanBeReplacedAndRemoved() {
         CompiledTypes after = version("record Person(int name) {}");
         Object number = after.make("Person", 1);

@@ -14,6 +14,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 class EnginePoolTest {
@@ -76,6 +77,7 @@ class EnginePoolTest {
     }
 
     @Test
+    @Tag("slow")
     void kryoIsLoadedAtTheFirstValueAndPrintsNothing() throws IOException, InterruptedException {
         Process process = new ProcessBuilder(
                         Path.of(System.getProperty("java.home"), "bin", "java").toString(),

@@ -9,6 +9,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -89,6 +90,7 @@ class EvolutionTest {
     }
 
     @Test
+    @Tag("slow")
     void aComponentThatMayHaveBeenRenamedIsRefusedUntilTheApplicationSaysSo() {
         CompiledTypes before = version("record Person(String name, int age) {}");
         Object written = before.make("Person", "Ada", 36);

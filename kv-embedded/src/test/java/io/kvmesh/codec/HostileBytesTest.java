@@ -9,6 +9,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Random;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Bytes that nobody encoded give a CodecException, or some value; nothing else, and no huge allocation. */
@@ -19,6 +20,7 @@ class HostileBytesTest {
     private final Codecs codecs = new Codecs(GoldenValues.REGISTERED);
 
     @Test
+    @Tag("slow")
     void damagedAndRandomObjectsAreRefusedOrReadAsOthers() {
         Random random = new Random(SEED);
         List<Object> samples = new ArrayList<>(GoldenValues.objects());

@@ -15,6 +15,7 @@ import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -87,6 +88,7 @@ class ObjectTypesTest {
     }
 
     @Test
+    @Tag("slow")
     void oneNameFromTwoClassLoadersIsRefused() {
         Class<?> one =
                 CompiledTypes.of(directory, "record Person(String name) {}").type("Person");

@@ -22,6 +22,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -103,6 +104,7 @@ class LevelGroupsTest {
 
     @ParameterizedTest
     @EnumSource(ConsistencyLevel.class)
+    @Tag("slow")
     void aLevelIsReachedByThoseAnswersThatTheModelTakes(ConsistencyLevel level) {
         int checked = 0;
         for (boolean apart : new boolean[] {true, false}) {

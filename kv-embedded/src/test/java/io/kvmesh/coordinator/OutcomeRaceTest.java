@@ -47,6 +47,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -109,6 +110,7 @@ class OutcomeRaceTest {
             Reply.ABSENT, Reply.ABSENT, Reply.NEWER, Reply.OVERLOADED, Reply.BEHIND, Reply.FAILED, Reply.SILENT);
 
     @Test
+    @Tag("slow")
     void aWriteEndsOnceAsItsRepliesAllow() throws Exception {
         Coordinator coordinator = new Coordinator(context());
         for (int round = 0; round < ROUNDS; round++) {

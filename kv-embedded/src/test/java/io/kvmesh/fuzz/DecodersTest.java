@@ -26,6 +26,7 @@ class DecodersTest {
 
     @ParameterizedTest
     @MethodSource("names")
+    @Tag("slow")
     void anyBytesAreReadOrRefusedWithoutTakingTheMemoryThatTheyAnnounce(String name, @TempDir Path directory)
             throws Exception {
         long seed = Long.getLong("kvmesh.seed", 1);

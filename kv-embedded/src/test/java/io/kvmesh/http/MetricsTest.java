@@ -41,6 +41,7 @@ class MetricsTest {
     Path directory;
 
     @Test
+    @Tag("slow")
     void jmxAndMicrometerHaveThemWithoutHttpUntilTheStoreIsClosed() throws Exception {
         MBeanServer jmx = ManagementFactory.getPlatformMBeanServer();
         SimpleMeterRegistry registry = new SimpleMeterRegistry();
@@ -86,6 +87,7 @@ class MetricsTest {
     }
 
     @Test
+    @Tag("slow")
     void theManualAndTheRulesNameTheMetricsThatThereAre() throws IOException {
         try (TestMesh mesh = new TestMesh(directory, 2)) {
             Admin admin = mesh.stores.get(0).admin();

@@ -103,6 +103,7 @@ class ForgottenMembersTest {
     /** It stood still meanwhile, and takes the one that left for alive, and so tells of it. */
     @ParameterizedTest
     @CsvSource({"1, 0.0", "2, 0.0", "3, 0.2"})
+    @Tag("slow")
     void aMemberThatStoodStillDoesNotReviveWhoWasForgotten(long seed, double loss) {
         TestMesh mesh = seated(5, seed, null);
         giveUpSeat(mesh, 4);
@@ -154,6 +155,7 @@ class ForgottenMembersTest {
 
     @ParameterizedTest
     @ValueSource(longs = {1, 2})
+    @Tag("slow")
     void aMemberThatWasDownAndRemembersRevivesNobody(long seed) {
         try (SqliteNodeStore store = SqliteNodeStore.open(directory)) {
             TestMesh mesh = seated(6, seed, store);

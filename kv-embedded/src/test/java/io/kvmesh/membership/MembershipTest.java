@@ -31,6 +31,7 @@ class MembershipTest {
 
     @ParameterizedTest
     @CsvSource({"3, 1", "3, 2", "20, 3", "20, 4"})
+    @Tag("slow")
     void membersThatStartTogetherFindEachOther(int count, long seed) {
         TestMesh mesh = new TestMesh(seed);
         mesh.startAll(count);
@@ -93,6 +94,7 @@ class MembershipTest {
 
     @ParameterizedTest
     @ValueSource(ints = {3, 20})
+    @Tag("slow")
     void aMemberThatComesBackIsAliveEverywhereWithItsNewGeneration(int count) {
         TestMesh mesh = new TestMesh(count);
         mesh.startAll(count);

@@ -60,6 +60,7 @@ class RingMergeTest {
 
     @ParameterizedTest
     @ValueSource(longs = {1, 2, 3, 4})
+    @Tag("slow")
     void ofThreeRingsTheOldestStands(long seed) {
         TestMesh mesh = apart(seed, 3, 2, 4);
         RingState older = oldest(mesh);
@@ -76,6 +77,7 @@ class RingMergeTest {
     /** It missed the decision, and the others have gone meanwhile. */
     @ParameterizedTest
     @ValueSource(longs = {1, 2, 3})
+    @Tag("slow")
     void aMemberThatWasAwayFollows(long seed) {
         TestMesh mesh = apart(seed, 3, 3);
         int away = indexesOf(mesh, youngest(mesh)).get(0);
@@ -140,6 +142,7 @@ class RingMergeTest {
 
     @ParameterizedTest
     @ValueSource(longs = {1, 2, 3, 4, 5, 6})
+    @Tag("slow")
     void bothChangeWhenTheyMeet(long seed) {
         TestMesh mesh = apart(seed, 3, 3);
         mesh.streams = seed % 2 == 0;

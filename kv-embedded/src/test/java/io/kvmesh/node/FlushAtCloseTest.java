@@ -7,6 +7,7 @@ import io.kvmesh.api.KvMap;
 import io.kvmesh.api.StorageInfo;
 import java.nio.file.Path;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -14,6 +15,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 class FlushAtCloseTest {
     @ParameterizedTest
     @CsvSource({"10,false", "2000,true"})
+    @Tag("slow")
     void onlyALongLogIsSparedItsReplay(int records, boolean flushed, @TempDir Path directory) {
         try (KvStore store = KvStore.open(directory)) {
             KvMap<Integer, byte[]> map = store.map("m", Integer.class, byte[].class);

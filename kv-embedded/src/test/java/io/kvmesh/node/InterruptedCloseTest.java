@@ -12,6 +12,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -41,6 +42,7 @@ final class InterruptedCloseTest {
     }
 
     @Test
+    @Tag("slow")
     void aLaneThatNobodyRunsAnyMoreLeavesNothingOpen() throws IOException {
         KvConfig config = config(Duration.ofSeconds(1));
         Environment environment = ProductionEnvironment.create(config);

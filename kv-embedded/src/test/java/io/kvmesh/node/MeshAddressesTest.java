@@ -39,6 +39,7 @@ final class MeshAddressesTest {
         "[::1], ::1, [0:0:0:0:0:0:0:1]",
         "::1, 0:0:0:0:0:0:0:1, [0:0:0:0:0:0:0:1]"
     })
+    @Tag("slow")
     void aMemberWhoseOnlySeedIsItselfIsARingOfOne(String bound, String seed, String told) throws IOException {
         int port = freePort();
         try (KvStore store =

@@ -80,6 +80,7 @@ class TokenAllocatorTest {
     }
 
     @Test
+    @Tag("slow")
     void racksOfEqualSizeAreEvenToo() {
         List<RingMember> members = grow(
                 15, index -> new RingMember(new NodeId(random.nextLong()), 1, "dc1", "rack" + index % 5, List.of()));
@@ -90,6 +91,7 @@ class TokenAllocatorTest {
     }
 
     @Test
+    @Tag("slow")
     void tokensAreDistinctAndAscendingAndFollowFromTheSeed() {
         List<RingMember> members = grow(5, index -> plain(index + 1));
         RingMember joining = plain(99);

@@ -21,6 +21,7 @@ import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -187,6 +188,7 @@ class DiskFileSystemTest {
     }
 
     @Test
+    @Tag("slow")
     void aLockIsExclusiveInThisProcessAndAcrossProcesses() throws Exception {
         Path file = directory.resolve("LOCK");
         FileLock lock = files.lock(file);

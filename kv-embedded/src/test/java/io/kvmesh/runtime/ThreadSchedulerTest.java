@@ -19,6 +19,7 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -98,6 +99,7 @@ class ThreadSchedulerTest {
 
     @ParameterizedTest
     @EnumSource(value = Lane.class, names = "CALLBACK", mode = EnumSource.Mode.EXCLUDE)
+    @Tag("slow")
     void runsAsManyTasksAtOnceAsTheLaneHasThreads(Lane lane) {
         AtomicInteger running = new AtomicInteger();
         int tasks = threads(lane) + 3;
@@ -137,6 +139,7 @@ class ThreadSchedulerTest {
 
     @ParameterizedTest
     @EnumSource(value = Lane.class, names = "CALLBACK", mode = EnumSource.Mode.EXCLUDE)
+    @Tag("slow")
     void refusesATaskWhenTheLaneIsFull(Lane lane) {
         AtomicInteger ran = new AtomicInteger();
         blockAllThreads(lane);

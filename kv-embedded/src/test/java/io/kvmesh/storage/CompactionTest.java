@@ -33,6 +33,7 @@ import java.util.stream.Stream;
 import org.assertj.core.api.Assertions;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -81,6 +82,7 @@ class CompactionTest {
     /** Two tables are too few for a tier. The second has 3,000 keys from the given one on, the first from 0 on. */
     @ParameterizedTest
     @CsvSource({"0, 1", "1000, 1", "2500, 0", "3000, 0"})
+    @Tag("slow")
     void tablesAreMergedEarlyOnlyIfMuchOfThemIsOverwritten(int firstOfSecond, int merges) {
         StorageEngine engine = fixture.open(fixture.config(Durability.PERIODIC, 32 << 20, 16 << 20));
         Map<String, Cell> newest = new TreeMap<>();

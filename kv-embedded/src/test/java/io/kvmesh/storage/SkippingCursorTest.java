@@ -18,6 +18,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Random;
 import java.util.TreeMap;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -168,6 +169,7 @@ class SkippingCursorTest {
     /** Scans at earlier and later times, in both orders, with writes between them and while other cursors are open. */
     @ParameterizedTest
     @ValueSource(longs = {1, 2, 3})
+    @Tag("slow")
     void everyScanFindsWhatASortedMapHas(long seed) {
         Random random = new Random(seed);
         try (StorageEngine engine = open()) {

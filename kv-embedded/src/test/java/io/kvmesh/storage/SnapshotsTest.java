@@ -27,6 +27,7 @@ import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -207,6 +208,7 @@ class SnapshotsTest {
 
     /** Writers write to two maps in turn; each snapshot must hold a prefix of that, across both. */
     @Test
+    @Tag("slow")
     void whatIsWrittenMeanwhileIsThereUpToSomeMoment() throws InterruptedException {
         StorageConfig small = fixture.config(Durability.PERIODIC, 64 * 1024, 64 * 1024);
         ThreadedStore store = new ThreadedStore(fixture.directory, small);

@@ -15,6 +15,7 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import javax.tools.ToolProvider;
 import javax.xml.parsers.DocumentBuilderFactory;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -52,6 +53,7 @@ class ManualTest {
 
     @ParameterizedTest
     @MethodSource("pages")
+    @Tag("slow")
     void codeIsARegionOfATestedSourceOrCompiles(Path page, @TempDir Path directory) throws Exception {
         for (MatchResult block : BLOCK.matcher(Files.readString(page)).results().toList()) {
             String code = block.group(2);

@@ -98,6 +98,7 @@ class FailAtEveryIoTest {
 
     @ParameterizedTest
     @EnumSource
+    @Tag("slow")
     void whatWasAcknowledgedIsThereAfterAFailureOfAnyCall(Fault fault) {
         Story undisturbed = new Story(fault, Long.MAX_VALUE);
         undisturbed.write();

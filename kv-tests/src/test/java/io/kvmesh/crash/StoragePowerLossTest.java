@@ -62,6 +62,7 @@ class StoragePowerLossTest {
 
     @ParameterizedTest
     @EnumSource(Durability.class)
+    @Tag("slow")
     void whatIsPromisedSurvivesKillsAndPowerCuts(Durability durability) {
         long recycledSegments = 0;
         for (long seed = Effort.seed(); seed < Effort.seed() + SEEDS; seed++) {

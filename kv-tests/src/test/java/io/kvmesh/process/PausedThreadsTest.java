@@ -88,6 +88,7 @@ class PausedThreadsTest {
     }
 
     @Test
+    @Tag("slow")
     void racingCallsAreLinearizableAndNoneFails() throws Exception {
         Race race = new Race();
         long pausesBefore = pauses.count();

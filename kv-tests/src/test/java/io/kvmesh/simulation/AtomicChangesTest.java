@@ -67,6 +67,7 @@ class AtomicChangesTest {
     }
 
     @KvSim(members = 3, seeds = 20)
+    @Tag("slow")
     void eachIncrementTakesEffectOnceWhileMembersAreCutOffAndKilled(SimCluster cluster) {
         for (SimMember member : cluster.members()) {
             member.run("visitor", () -> visit(member));
@@ -109,6 +110,7 @@ class AtomicChangesTest {
     }
 
     @KvSim(members = 3, seeds = 10)
+    @Tag("slow")
     void callsThatReturnAtOnceAreAtomicToo(SimCluster cluster) {
         List<CompletableFuture<Long>> sums = new ArrayList<>();
         List<CompletableFuture<Long>> firsts = new ArrayList<>();
@@ -128,6 +130,7 @@ class AtomicChangesTest {
     }
 
     @KvSim(members = 3, seeds = 5)
+    @Tag("slow")
     void callsForManyKeysReturnAtOnceToo(SimCluster cluster) {
         AsyncKvMap<String, Long> map = visits(cluster.member(0)).async();
         Map<String, Long> entries = LongStream.range(0, 300).boxed().collect(Collectors.toMap(i -> "k" + i, i -> i));

@@ -17,6 +17,7 @@ import java.util.Map;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.IntConsumer;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** More threads make blocking calls than a peer's budget has room for. */
@@ -61,6 +62,7 @@ class BlockingCallersTest {
     }
 
     @Test
+    @Tag("slow")
     void everyKindOfCallWaitsItsTurnWhileAMemberIsDown() {
         map.with(ConsistencyLevel.ALL).set(-1, -1);
         cluster.member(2).stop();

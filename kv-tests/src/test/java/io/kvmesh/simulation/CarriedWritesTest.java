@@ -63,6 +63,7 @@ class CarriedWritesTest {
     }
 
     @Test
+    @Tag("slow")
     void aCarrierThatStoppedDelaysFewWritesAndLosesNone() {
         twoDataCenters(42);
         map(0).set("k", "v");
@@ -80,6 +81,7 @@ class CarriedWritesTest {
     }
 
     @Test
+    @Tag("slow")
     void replicasThatTheCarrierDoesNotReachGetTheWriteDirectly() {
         twoDataCenters(43);
         map(0).set("k", "v");
@@ -112,6 +114,7 @@ class CarriedWritesTest {
 
     @ParameterizedTest
     @CsvSource({"52, ALL", "53, EACH_QUORUM"})
+    @Tag("slow")
     void aReplicaThatNeverMetTheCoordinatorAnswersThroughTheCarrier(long seed, ConsistencyLevel level) {
         cluster = cluster(6, seed);
         cluster.network().cut(0, 4);
@@ -154,6 +157,7 @@ class CarriedWritesTest {
     }
 
     @Seeds({44, 45, 46, 47})
+    @Tag("slow")
     void badLinksLoseNothingThatWasAcknowledged(long seed) {
         twoDataCenters(seed);
         cluster.network()
@@ -185,6 +189,7 @@ class CarriedWritesTest {
     }
 
     @Test
+    @Tag("slow")
     void writesReachBothRingsWhileAMemberJoinsOnTheOtherSide() {
         cluster = cluster(7, 48);
         for (int member = 0; member < 6; member++) {

@@ -373,6 +373,7 @@ class CopiedDirectoriesTest {
     }
 
     @Seeds({1, 2, 3})
+    @Tag("slow")
     void aMeshOfCopiesOfDifferentMomentsComparesItselfFirst(long seed) {
         start(seed);
         writeAll(0, "first");

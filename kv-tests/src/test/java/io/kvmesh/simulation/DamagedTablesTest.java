@@ -22,6 +22,7 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Bits of SSTables change on the disk of a member, and the other replicas make up for it. */
@@ -179,6 +180,7 @@ class DamagedTablesTest {
     }
 
     @Test
+    @Tag("slow")
     void whatOnlyOneOtherReplicaHasIsWaitedFor() throws IOException {
         start(3, 5);
         writeAll(0, "old");
@@ -321,6 +323,7 @@ class DamagedTablesTest {
     }
 
     @Test
+    @Tag("slow")
     void whatOnlyARemovedMemberHasBesidesIsRefusedAndComesBackWithIt() throws IOException {
         startWithTwoCopies(11);
         writeAll(0, "v");

@@ -32,6 +32,7 @@ class DataCentersTest {
     }
 
     @Seeds({31, 32, 33})
+    @Tag("slow")
     void aDataCenterThatIsLostDoesNotHoldUpTheOtherAndCatchesUpWhenItReturns(long seed) {
         twoDataCenters(seed);
         setAll(0, "old", ConsistencyLevel.EACH_QUORUM);
@@ -61,6 +62,7 @@ class DataCentersTest {
     }
 
     @Test
+    @Tag("slow")
     void dataCentersThatDoNotReachEachOtherBothGoOnAndTheLastWriteWins() {
         twoDataCenters(35);
         setAll(0, "old", ConsistencyLevel.EACH_QUORUM);

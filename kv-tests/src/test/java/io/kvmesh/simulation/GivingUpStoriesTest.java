@@ -145,6 +145,7 @@ class GivingUpStoriesTest {
     }
 
     @Seeds({1, 2, 3})
+    @Tag("slow")
     void whatAJoinerTookOverIsDroppedByThoseWhoHadIt(long seed) {
         start(5, 3, seed);
         writeAll("v");
@@ -296,6 +297,7 @@ class GivingUpStoriesTest {
     }
 
     @Test
+    @Tag("slow")
     void aNewOwnerThatDiesKeepsTheGiverFromDropping() {
         start(4, 3, 15);
         writeAll("v");

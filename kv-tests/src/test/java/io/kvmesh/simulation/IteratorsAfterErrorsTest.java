@@ -15,6 +15,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 
 /** An iterator that is used again after an error goes on where it was. */
 class IteratorsAfterErrorsTest {
@@ -22,6 +23,7 @@ class IteratorsAfterErrorsTest {
 
     /** Values of this size are listed first and read later, so an error can fall between the two. */
     @KvSim(members = 5, seeds = 1)
+    @Tag("slow")
     void anOrderedScanShowsEveryKeyOnce(SimCluster cluster) {
         KvMap<Integer, String> map = filled(cluster);
 
@@ -30,6 +32,7 @@ class IteratorsAfterErrorsTest {
     }
 
     @KvSim(members = 5, seeds = 1)
+    @Tag("slow")
     void theEntrySetShowsEveryKeyOnce(SimCluster cluster) {
         KvMap<Integer, String> map = filled(cluster);
 

@@ -109,6 +109,7 @@ class LongAbsenceTest {
     }
 
     @Seeds({5, 6})
+    @Tag("slow")
     void aMemberThatWasAwayForLessAnswersAtOnce(long seed) {
         start(seed);
         if (seed % 2 == 0) {
@@ -123,6 +124,7 @@ class LongAbsenceTest {
     }
 
     @Test
+    @Tag("slow")
     void membersThatWereAllAwayComeUpAgainByThemselves() {
         start(7);
         cluster.member(2).kill();

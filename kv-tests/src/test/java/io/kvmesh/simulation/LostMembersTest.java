@@ -95,6 +95,7 @@ class LostMembersTest {
     }
 
     @Test
+    @Tag("slow")
     void aMemberThatWasTakenOutJoinsAnewWhenItComesBack() {
         start(4, 4, 4, Duration.ofMinutes(10));
         writeAll(0, "old");
@@ -114,6 +115,7 @@ class LostMembersTest {
     }
 
     @Test
+    @Tag("slow")
     void aMemberThatWasTakenOutIsListedForDaysAndThenForgottenUntilItComesBack() {
         start(4, 4, 6, Duration.ofMinutes(10));
         writeAll(0, "old");

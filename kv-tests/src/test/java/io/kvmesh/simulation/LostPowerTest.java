@@ -8,6 +8,7 @@ import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.SimMember;
 import io.kvmesh.testkit.junit.KvSim;
 import java.time.Duration;
+import org.junit.jupiter.api.Tag;
 
 /** A member loses the power of its machine, and with it what it had acknowledged and not synced yet. */
 class LostPowerTest {
@@ -20,6 +21,7 @@ class LostPowerTest {
      * nothing: what was decided must be back by then.
      */
     @KvSim(members = 3, seeds = 10)
+    @Tag("slow")
     void whatWasDecidedWithItsVoteIsBackBeforeItVotesAgain(SimCluster cluster) {
         KvMap<String, Integer> first = map(cluster.member(0));
         map(cluster.member(2)).set("before", 1);

@@ -74,6 +74,7 @@ class MapAgreementsTest {
 
     /** One that is away has all values of the old map. None of them may come back, whatever the new one is like. */
     @KvSim(members = 3, seeds = 3)
+    @Tag("slow")
     void aDroppedMapIsGoneAlsoForAMemberThatWasAway(SimCluster cluster) {
         KvMap<String, String> map = open(cluster.member(0));
         for (int i = 0; i < 50; i++) {
@@ -146,6 +147,7 @@ class MapAgreementsTest {
 
     /** Without a majority a map can be opened all the same, and is agreed on as soon as there is one. */
     @KvSim(members = 3, seeds = 3)
+    @Tag("slow")
     void whoReachesNobodyGoesByWhatItKnows(SimCluster cluster) {
         open(cluster.member(0)).set("a", "one");
         cluster.settle();
@@ -162,6 +164,7 @@ class MapAgreementsTest {
     }
 
     @Test
+    @Tag("slow")
     void aMapThatTheOlderRingHasWithOtherTypesComesUnderAnotherName() {
         try (SimCluster cluster = SimCluster.of(4).seed(5)) {
             cluster.network().halves();

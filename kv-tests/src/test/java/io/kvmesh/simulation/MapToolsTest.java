@@ -50,6 +50,7 @@ class MapToolsTest {
     }
 
     @KvSim(members = 3, seeds = 10)
+    @Tag("slow")
     void theLockOfADeadHolderIsFreeAfterItsLease(SimCluster cluster) {
         KvLock.Hold lost =
                 cluster.member(0).store().lock("door", LEASE).tryLock().orElseThrow();
@@ -77,6 +78,7 @@ class MapToolsTest {
     }
 
     @KvSim(members = 3, seeds = 10)
+    @Tag("slow")
     void aCounterMissesNothingWhileAMemberIsKilled(SimCluster cluster) {
         for (SimMember member : cluster.members()) {
             member.run("counts", () -> {

@@ -53,6 +53,7 @@ class MapViewsTest {
     }
 
     @KvSim(members = 4, seeds = 5, settings = TwoCopies.class)
+    @Tag("slow")
     void theyShowEveryKeyOnceWhereverItLies(SimCluster cluster) {
         KvMap<String, Integer> map = map(cluster.member(0));
         assertThat(map.isEmpty()).isTrue();
@@ -91,6 +92,7 @@ class MapViewsTest {
      * Each replica lacks something else: whoever goes by one of them shows what was deleted, or hides what was written.
      */
     @KvSim(members = 3, seeds = 5)
+    @Tag("slow")
     void theyShowWhatAMajorityHasWhereReplicasDiffer(SimCluster cluster) {
         KvMap<String, Integer> map = map(cluster.member(0));
         Map<String, Integer> entries = fill(map, 60);
@@ -156,6 +158,7 @@ class MapViewsTest {
 
     /** So many keys go with their partitions, by a record that a member which was away has to obey as well. */
     @KvSim(members = 3, seeds = 2, settings = FewPartitions.class)
+    @Tag("slow")
     void manyKeysAreClearedAtOnceAlsoWhereAReplicaWasAway(SimCluster cluster) {
         fill(map(cluster.member(0)), 100);
         cluster.settle();
@@ -212,6 +215,7 @@ class MapViewsTest {
      * Most keys in one go; those that replicas have differently, or that are large, and those of a dead one otherwise.
      */
     @KvSim(members = 4, seeds = 10, settings = TwoCopies.class)
+    @Tag("slow")
     void manyKeysAreReadAtOnce(SimCluster cluster) {
         KvMap<String, Integer> map = map(cluster.member(0)).with(ConsistencyLevel.ONE);
         Map<String, Integer> entries = fill(map(cluster.member(0)), 1_500);

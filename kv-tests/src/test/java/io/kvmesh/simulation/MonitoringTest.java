@@ -21,6 +21,7 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.UnaryOperator;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** What metrics, alerts and {@code explain} tell of a mesh with faults. */
@@ -36,6 +37,7 @@ class MonitoringTest {
     }
 
     @Test
+    @Tag("slow")
     void aDeadMemberShowsInAlertsHintsAndLagUntilItIsBack() {
         start(builder -> builder);
         assertThat(metric("kvmesh_members{state='alive'}")).isEqualTo(3);

@@ -56,6 +56,7 @@ class OrderedScanTest {
     }
 
     @KvSim(members = 4, seeds = 2, settings = TwoCopies.class)
+    @Tag("slow")
     void aQuietMapIsShownAsASortedOne(SimCluster cluster) {
         NavigableMap<String, Integer> entries = fill(map(cluster.member(0)), 1_400);
         for (int i = 0; i < 1_400; i += 7) {
@@ -82,6 +83,7 @@ class OrderedScanTest {
 
     /** A token is a place between two keys, which means the same everywhere and in both directions. */
     @KvSim(members = 4, seeds = 2, settings = TwoCopies.class)
+    @Tag("slow")
     void aTokenGoesOnElsewhereAndAfterARestart(SimCluster cluster) {
         NavigableMap<String, Integer> entries = fill(map(cluster.member(0)), 100);
         KvPage<String, Integer> first =
@@ -136,6 +138,7 @@ class OrderedScanTest {
 
     /** Replicas take a write one after the other, so most pages meet keys that one of them has and another has not. */
     @KvSim(members = 3, seeds = 2)
+    @Tag("slow")
     void whatIsWrittenDuringAScanIsShownAsItWasOrAsItIs(SimCluster cluster) {
         scanDuringWrites(cluster, 4, 1_800);
     }

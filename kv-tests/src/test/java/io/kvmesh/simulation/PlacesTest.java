@@ -11,6 +11,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeSet;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Members have the places in the ring that their settings ask for. */
@@ -89,6 +90,7 @@ class PlacesTest {
     }
 
     @Test
+    @Tag("slow")
     void eachRackHasACopyOfEveryKeySoOneOfThreeCanBeLost() {
         cluster = SimCluster.of(6)
                 .configureEach((index, builder) -> builder.rack("rack" + index % 3))

@@ -26,6 +26,7 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -100,6 +101,7 @@ class QuorumStoriesTest {
     }
 
     @Test
+    @Tag("slow")
     void readsThatNeedOneReplicaRepairTheOthersSoonerOrLater() {
         // Hints would bring the write before any read does.
         cluster = SimCluster.of(3)
@@ -215,6 +217,7 @@ class QuorumStoriesTest {
 
     @ParameterizedTest
     @ValueSource(longs = {-900, -400, 400, 900})
+    @Tag("slow")
     void aWriteOfAMemberWhoseClockIsOffDoesNotLoseToAnEarlierOne(long offsetMillis) {
         cluster = SimCluster.of(5).seed(14).start();
         cluster.member(4).clock().setOffset(Duration.ofMillis(offsetMillis));
@@ -360,6 +363,7 @@ class QuorumStoriesTest {
     }
 
     @Test
+    @Tag("slow")
     void theFirstWriteOfAMapReachesAllOfManyReplicas() {
         cluster = SimCluster.of(12)
                 .configure(settings -> settings.replicationFactor(12))

@@ -20,6 +20,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -56,6 +57,7 @@ class RefusedWritesTest {
 
     @ParameterizedTest
     @EnumSource(Durability.class)
+    @Tag("slow")
     void aWriteThatOnlyThisMemberHasRoomForIsNotStored(Durability durability) {
         cluster.stop();
         cluster = SimCluster.of(3)

@@ -294,6 +294,7 @@ class RepairStoriesTest {
     }
 
     @Test
+    @Tag("slow")
     void everyPartitionIsRepairedByItselfWithinTheInterval() {
         start(3, 7, RepairStoriesTest::shortLived);
         writeAll("v");

@@ -12,6 +12,7 @@ import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.SimMember;
 import java.io.IOException;
 import java.time.Duration;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** A member that was one of several and starts again without the others must not be a quorum of its own. */
@@ -38,6 +39,7 @@ class RestartAloneTest {
     }
 
     @Test
+    @Tag("slow")
     void aNodeStoreThatFailsOnceIsUsedLater() {
         int opened = 0;
         for (int failing = 1; failing <= NODE_STORE_CALLS; failing++) {

@@ -189,6 +189,7 @@ class RingMergeStoriesTest {
 
     /** The younger one had one copy of each key; the older one's number stands. */
     @Test
+    @Tag("slow")
     void theReplicationOfTheOlderRingStands() {
         apart(71, List.of(3, 1), 3, 2);
         writeOn(0, 3);
@@ -215,6 +216,7 @@ class RingMergeStoriesTest {
 
     /** The ring is older, so the store gives it what it has before it takes anything from it. */
     @Test
+    @Tag("slow")
     void aStoreThatWasAloneBringsWhatItHasIntoARing() {
         cluster = SimCluster.of(4).seed(62);
         cluster.members().subList(0, 3).forEach(SimMember::start);

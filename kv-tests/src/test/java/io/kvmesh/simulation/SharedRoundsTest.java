@@ -143,6 +143,7 @@ class SharedRoundsTest {
     }
 
     @KvSim(seeds = 2, settings = SmallBudget.class)
+    @Tag("slow")
     void callersOfLargeValuesWaitForRoomAndAllSucceed(SimCluster cluster) {
         KvMap<Integer, byte[]> files = cluster.member(0).store().map("files", Integer.class, byte[].class);
         byte[] file = new byte[120_000];

@@ -20,6 +20,7 @@ import io.kvmesh.testkit.junit.KvSim;
 import java.time.Duration;
 import java.util.SplittableRandom;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -76,6 +77,7 @@ class ShortagesTest {
     /** The simulated disk drops what a failed sync was to write, as Linux does. */
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
+    @Tag("slow")
     void whatAFailedSyncLeftIsWrittenAnewWhicheverCallOfThatFails(boolean crashes) {
         boolean isHit = true;
         for (int call = 1; isHit; call++) {

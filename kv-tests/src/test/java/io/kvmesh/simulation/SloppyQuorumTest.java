@@ -22,6 +22,7 @@ import java.util.function.UnaryOperator;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Others keep a write for replicas that cannot be reached, where they may, and pass it on. */
@@ -150,6 +151,7 @@ class SloppyQuorumTest {
     }
 
     @Test
+    @Tag("slow")
     void nobodyStandsInForAReplicaThatHasBeenAwayForLongerThanHintsAreKept() {
         start(6, 13, builder -> builder.hintWindow(Duration.ofMinutes(5)).removeAfter(Duration.ZERO));
         List<Integer> replicas = replicas("k");
@@ -265,6 +267,7 @@ class SloppyQuorumTest {
 
     /** In two of these stories members that should stand in have just died themselves. */
     @Seeds({16, 17, 18, 1003, 1047})
+    @Tag("slow")
     void nothingThatWasAcknowledgedIsLostOnceAllAreBack(long seed) {
         start(6, seed);
         List<String> acknowledged = new ArrayList<>();

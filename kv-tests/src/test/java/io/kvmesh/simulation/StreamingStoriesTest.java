@@ -148,6 +148,7 @@ class StreamingStoriesTest {
     }
 
     @Seeds({11, 12, 13, 14, 15, 16})
+    @Tag("slow")
     void whatCountsAsFetchedSurvivesALossOfPower(long seed) {
         startThree(seed);
         joinUpToHalf();

@@ -22,6 +22,7 @@ class TimeToLiveTest {
     }
 
     @KvSim(members = 3, seeds = 5)
+    @Tag("slow")
     void valuesEndOnEveryMember(SimCluster cluster) {
         KvMap<String, Integer> map = map(cluster.member(0));
         KvMap<String, Integer> brief = map.withTimeToLive(MINUTE);

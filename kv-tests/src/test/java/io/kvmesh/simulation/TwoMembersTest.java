@@ -136,6 +136,7 @@ class TwoMembersTest {
     }
 
     @Test
+    @Tag("slow")
     void noCallFailsWhileTheOtherMemberGoesAndComes() {
         start(2);
         cluster.network().use(LinkSettings.RELIABLE.withDelay(Duration.ofMillis(1), Duration.ofMillis(3)));
@@ -166,6 +167,7 @@ class TwoMembersTest {
     }
 
     @Test
+    @Tag("slow")
     void aReturnComparesOnlyWhatWasWrittenSinceAlsoAfterARestartOfTheOther() {
         start(2, (index, builder) -> builder.hintWindow(Duration.ZERO));
         IntStream.range(KEYS, 20_000).forEach(key -> map(0).set(key, "old"));
@@ -224,6 +226,7 @@ class TwoMembersTest {
 
     @ParameterizedTest
     @ValueSource(ints = {3, 4, 5})
+    @Tag("slow")
     void aRingStartsWithoutTheMemberThatWasClosedLastOnceThatIsTakenOut(int members) {
         start(members);
         String last = admin(members - 1).nodeId();
@@ -401,6 +404,7 @@ class TwoMembersTest {
     }
 
     @Test
+    @Tag("slow")
     void aWitnessLetsOneSideGoOnWithEverything() {
         startWithWitness();
         expect(2, "first");
@@ -448,6 +452,7 @@ class TwoMembersTest {
         "closed,forgotten",
         "last,removed"
     })
+    @Tag("slow")
     void aNewMemberTakesThePlaceOfOneThatDoesNotComeBack(String end, String way) {
         start(2, (index, builder) -> builder.removeAfter(Duration.ofMinutes(2)));
         String gone = admin(1).nodeId();
@@ -475,6 +480,7 @@ class TwoMembersTest {
 
     @ParameterizedTest
     @ValueSource(ints = {1, 2})
+    @Tag("slow")
     void theMembersOfTwoDataCentresAreClosedDownToOne(int each) {
         start(
                 2 * each,

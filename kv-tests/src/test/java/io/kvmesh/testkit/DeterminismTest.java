@@ -29,11 +29,13 @@ class DeterminismTest {
     }
 
     @Test
+    @Tag("slow")
     void theSameSeedGivesTheSameTraceOfAWholeClusterOfStores() {
         checkRepeats(CLUSTER_SEEDS, ClusterTraceScenario::run);
     }
 
     @Test
+    @Tag("slow")
     void theSameSeedGivesTheSameTraceOfSimulatedThreads() {
         checkRepeats(CLUSTER_SEEDS, ThreadTraceScenario::run);
     }

@@ -12,6 +12,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.locks.ReentrantLock;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -61,6 +62,7 @@ class SimThreadTest {
     /** Also where one answer is enough, and is there at once. */
     @ParameterizedTest
     @EnumSource(names = {"ONE", "QUORUM"})
+    @Tag("slow")
     void someSeedsLetTwoThreadsLoseAnUpdateAndOthersDoNot(ConsistencyLevel level) {
         int losses = 0;
         int seeds = 20;

@@ -69,6 +69,7 @@ class CompactionSimulationTest {
     }
 
     @Test
+    @Tag("slow")
     void tiersRewriteLessAndLevelsOverlapLess() {
         double tiersRewritten = rewritten(4, 4);
         int tiersOverlap = overlapMaxSeen;

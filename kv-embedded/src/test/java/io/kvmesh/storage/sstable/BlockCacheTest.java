@@ -18,6 +18,7 @@ import java.util.NavigableMap;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -157,6 +158,7 @@ class BlockCacheTest {
     }
 
     @Test
+    @Tag("slow")
     void everyReadingIsAHitOrAMissAlsoOfBlocksThatAreGone() throws IOException {
         BlockCache cache = new BlockCache(60_000);
         TableReader table = open(cache);

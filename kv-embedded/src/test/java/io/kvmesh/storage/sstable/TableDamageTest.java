@@ -222,6 +222,7 @@ class TableDamageTest {
     }
 
     @Test
+    @Tag("slow")
     void noBytesOfABlockLeadAstray() {
         byte[] raw = block(Compression.NONE, records);
         RandomSource random = RandomSource.seeded(5);

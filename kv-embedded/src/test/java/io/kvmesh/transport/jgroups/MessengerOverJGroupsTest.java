@@ -128,6 +128,7 @@ final class MessengerOverJGroupsTest {
     }
 
     @Test
+    @Tag("slow")
     void aMemberThatRestartsOnItsPortIsReachableWithinTwoSeconds() throws Exception {
         try (CapturedLog log = new CapturedLog();
                 Node one = new Node(1)) {

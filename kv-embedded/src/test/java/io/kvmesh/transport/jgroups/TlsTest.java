@@ -37,6 +37,7 @@ final class TlsTest {
     static Path directory = Path.of("");
 
     @Test
+    @Tag("slow")
     void membersWithTrustedCertificatesTalk() throws Exception {
         SSLContext tls = Certificates.selfSigned(directory, "mesh");
         try (Endpoint one = endpoint(1, tls);
@@ -148,6 +149,7 @@ final class TlsTest {
     }
 
     @Test
+    @Tag("slow")
     void membersTalkOverALinkWithRoundTripsOfAlmostASecond() throws Exception {
         SSLContext tls = Certificates.selfSigned(directory, "mesh");
         try (Endpoint one = endpoint(1, tls);

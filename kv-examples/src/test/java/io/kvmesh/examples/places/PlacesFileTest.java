@@ -8,12 +8,14 @@ import java.io.IOException;
 import java.io.StringReader;
 import java.util.List;
 import java.util.stream.Collectors;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 class PlacesFileTest {
     private static final String HEADER = "geonameid,name,country,admin1,feature,population,latitude,longitude\n";
 
     @Test
+    @Tag("slow")
     void holdsAllPlacesInTheOrderOfTheirUniqueIds() {
         List<Place> places = PlacesFile.read(Integer.MAX_VALUE);
 

@@ -77,6 +77,7 @@ class ProgramsTest {
     }
 
     @KvSim(members = 3, seeds = 10)
+    @Tag("slow")
     void nothingIsLostFromACart(SimCluster cluster) {
         List<String> added = new ArrayList<>();
         atOnce(cluster, member -> {
@@ -96,6 +97,7 @@ class ProgramsTest {
     }
 
     @KvSim(members = 3, seeds = 10)
+    @Tag("slow")
     void everyWordIsCounted(SimCluster cluster) {
         List<String> lines = new ArrayList<>();
         atOnce(cluster, member -> {
@@ -135,6 +137,7 @@ class ProgramsTest {
     }
 
     @KvSim(members = 3, seeds = 10)
+    @Tag("slow")
     void everyLikeOfACelebrityIsCountedAndHerNextPostIsSeen(SimCluster cluster) {
         int[] liked = {0};
         atOnce(cluster, member -> {

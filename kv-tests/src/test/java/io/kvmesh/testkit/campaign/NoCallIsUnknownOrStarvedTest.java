@@ -15,6 +15,7 @@ import io.kvmesh.testkit.history.OperationKind;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -81,6 +82,7 @@ class NoCallIsUnknownOrStarvedTest {
     }
 
     @Test
+    @Tag("slow")
     void aMeshIsStableWhileHealthyAndOnceAllKnowOfOneDeadMember() {
         try (SimCluster cluster = SimCluster.of(3).seed(1).start()) {
             StablePeriods stable = new StablePeriods(cluster, () -> false, () -> false);

@@ -24,6 +24,7 @@ class SimulateTest {
     private final ByteArrayOutputStream err = new ByteArrayOutputStream();
 
     @Test
+    @Tag("slow")
     void noSeedBreaksAPromise() throws InterruptedException {
         int status = simulate("--from", String.valueOf(Effort.seed()), "--seeds", String.valueOf(SEEDS));
         assertThat(status).as(out.toString(UTF_8)).isZero();
@@ -64,6 +65,7 @@ class SimulateTest {
     }
 
     @Test
+    @Tag("slow")
     void oneSeedTellsItsStory() throws InterruptedException {
         assertThat(simulate("--seed", "5", "--scenario", "network")).isZero();
         assertThat(out.toString(UTF_8))
@@ -73,6 +75,7 @@ class SimulateTest {
     }
 
     @Test
+    @Tag("slow")
     void whatMembersLogIsToldWithTimeAndMember() throws InterruptedException {
         assertThat(simulate("--seed", "5", "--scenario", "network", "--log", "info"))
                 .isZero();
@@ -81,6 +84,7 @@ class SimulateTest {
     }
 
     @Test
+    @Tag("slow")
     void onlyTheFaultsThatAreKeptHappen() throws InterruptedException {
         assertThat(simulate("--seed", "5", "--scenario", "network", "--keep", "none"))
                 .isZero();

@@ -7,6 +7,7 @@ import io.kvmesh.testkit.history.ExpiringEntryModel.CallInTime;
 import io.kvmesh.testkit.history.Linearization.Verdict;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 class EntrySearchTest {
@@ -43,6 +44,7 @@ class EntrySearchTest {
     }
 
     @Test
+    @Tag("slow")
     void aViolationBeyondTheLimitOfTheFirstPassIsFound() {
         unknownWrites(12);
         returned(EntryCall.get(Observation.previous("never written")));

@@ -115,6 +115,7 @@ class KeysAreLinearizableTest {
 
     @Test
     @Timeout(120)
+    @Tag("slow")
     void longHistoriesOfManyCallersAreDecided() {
         for (int seed = 0; seed < LONG_HISTORIES; seed++) {
             History history = AtomicMap.run(seed, OPERATIONS, KEYS, CALLERS);

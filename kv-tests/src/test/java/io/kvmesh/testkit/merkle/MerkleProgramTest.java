@@ -21,6 +21,7 @@ class MerkleProgramTest {
     private final ByteArrayOutputStream err = new ByteArrayOutputStream();
 
     @Test
+    @Tag("slow")
     void equalReplicasCostAFewHundredBytesForEachPartition() {
         assertThat(run("--keys", "4000", "--partitions", "16")).as(text(out)).isZero();
         assertThat(bytes()).isBetween(16 * 200L, 16 * 600L);

@@ -8,6 +8,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -89,6 +90,7 @@ class PatchedClassesTest {
     }
 
     @Test
+    @Tag("slow")
     void aChangeThatDoesNotCompileIsToldWithItsPlace() {
         assertThatThrownBy(() -> PatchedClasses.compile(mutant("first + second", "first + third"), root, target))
                 .isInstanceOf(MutantException.class)
