@@ -47,8 +47,11 @@ final class WritePath {
     private final ReentrantLock appendLock;
     private final Runnable ensureOpen;
     private final NodeId node;
-    /** Arrays, since a thread keeps its value after the store is closed, and our objects would pin the class loader. */
-    private final ThreadLocal<byte[]> buffers = ThreadLocal.withInitial(LogFrame::newBuffer);
+    /**
+     * Arrays, since a thread keeps its value after the store is closed, and our objects would pin the class loader.
+     * Each grows with its thread's frames: an application may start a thread for every small write.
+     */
+    private final ThreadLocal<byte[]> buffers = ThreadLocal.withInitial(() -> new byte[0]);
     /** The segment that the last write went to. Guarded by the append lock. */
     private int lastSegmentId;
     /** See {@link StorageEngine#takeOldestWrittenMicros}. Guarded by the append lock. */
@@ -111,6 +114,7 @@ final class WritePath {
             return true;
         }
         LogFrame frame = new LogFrame(node, buffers.get()).encode(mutation.map(), mutation.key(), mutation.cell());
+        keepArrayOf(frame);
         Applied applied;
         appendLock.lock();
         try {
@@ -152,6 +156,7 @@ final class WritePath {
             bytes += sizeBytes(batch.get(i));
         }
         LogFrame frame = new LogFrame(node, buffers.get()).encodeAll(batch);
+        keepArrayOf(frame);
         Applied applied;
         appendLock.lock();
         try {
@@ -172,6 +177,12 @@ final class WritePath {
             throttle.pass(bytes, () -> syncer.appended(callback, null));
         }
         return true;
+    }
+
+    private void keepArrayOf(LogFrame frame) {
+        if (frame.hasGrown()) {
+            buffers.set(frame.array());
+        }
     }
 
     private static void requireBatch(List<Mutation> batch) {

@@ -36,19 +36,19 @@ public final class LogFrame {
 
     /** @param node the member whose log this is */
     public LogFrame(NodeId node) {
-        this(node, newBuffer());
+        this(node, new byte[0]);
     }
 
-    /** @param kept of {@link #newBuffer}; used by one frame at a time */
+    /** @param kept the array to use if it is large enough: see {@link #hasGrown} */
     public LogFrame(NodeId node, byte[] kept) {
         this.node = node;
         this.kept = kept;
         this.bytes = kept;
     }
 
-    /** An array in which frames of a usual size are encoded, one after the other. */
-    public static byte[] newBuffer() {
-        return new byte[KEPT_BYTES_MAX];
+    /** Whether the frame took a larger array than it was given, and one that is worth keeping for the next frame. */
+    public boolean hasGrown() {
+        return bytes.length > kept.length && bytes.length <= KEPT_BYTES_MAX;
     }
 
     /** Encodes a record and its map. */
@@ -80,7 +80,11 @@ public final class LogFrame {
 
     private void begin(MapId recordMap, long recordBytesMax) {
         int needed = Math.toIntExact(RECORDS_AT + recordBytesMax);
-        bytes = needed <= kept.length ? kept : new byte[needed];
+        if (needed <= kept.length) {
+            bytes = kept;
+        } else {
+            bytes = new byte[needed > KEPT_BYTES_MAX ? needed : Integer.highestOneBit(2 * needed - 1)];
+        }
         map = recordMap;
     }
 
@@ -175,7 +179,7 @@ public final class LogFrame {
         return lastStampMicros;
     }
 
-    byte[] array() {
+    public byte[] array() {
         return bytes;
     }
 
