@@ -2,6 +2,7 @@ package io.kvmesh.coordinator;
 
 import io.kvmesh.model.HybridClock;
 import io.kvmesh.model.Key;
+import io.kvmesh.model.KeyOfMap;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.Version;
 import org.jspecify.annotations.Nullable;
@@ -42,6 +43,23 @@ record Ballot(Version version, boolean isByClock, long clockOffsetMicros) {
                     .next(map, key, plain, above, context.clock().monotonicNanos());
         }
         return new Ballot(new Version(stampMicros, context.self()), isByClock, clockOffsetMicros);
+    }
+
+    /** Whether {@link #justAbove} this version gives a ballot below this member's clock. */
+    static boolean isPast(CoordinatorContext context, Version version) {
+        return version.timestampMicros() < context.stamps().nowMicros() - FutureTimestamps.STEP_MICROS_MAX;
+    }
+
+    /**
+     * The lowest ballot above a version: step 15.
+     *
+     * @throws io.kvmesh.api.OverloadedException if too many keys have had such ballots lately
+     */
+    static Ballot justAbove(CoordinatorContext context, KeyOfMap key, Version above) {
+        long micros = context.futureTimestamps()
+                .next(key.map(), key.key(), false, above, context.clock().monotonicNanos());
+        return new Ballot(
+                new Version(micros, context.self()), false, context.stamps().offsetMicros());
     }
 
     /** After the clock was set back it may give the very stamp that the key has from before. */

@@ -144,6 +144,9 @@ final class Batch implements WriteDriver.Client {
         CasMachine.Mode mode = call.isBlind() ? CasMachine.Mode.CONDITIONAL : call.mode;
         CasMachine machine = new CasMachine(call.wantsPermit ? CasMachine.Mode.PERMIT : mode, effects);
         machine.knowOf(known);
+        if (!call.rejected.equals(Version.NONE)) {
+            machine.knowOf(call.rejected);
+        }
         if (call.candidate != null) {
             machine.offer(call.candidate);
         }
@@ -194,6 +197,11 @@ final class Batch implements WriteDriver.Client {
             isOptimistic = calls.get(i).isOptimistic() || calls.get(i).isBlind();
         }
         return isOptimistic;
+    }
+
+    @Override
+    public boolean wantsLowBallots() {
+        return !calls.get(0).rejected.equals(Version.NONE);
     }
 
     @Override

@@ -542,14 +542,7 @@ public final class Coordinator implements Settler {
 
     @Override
     public void settle(MapDescriptor map, Key key, Cell candidate, Consumer<Boolean> listener) {
-        QueuedCall<Void> repair = QueuedCall.repair(
-                context.certain(),
-                map,
-                key,
-                ConsistencyLevel.EACH_QUORUM,
-                candidate,
-                cell -> Step.keep(null),
-                deadlineFromNow());
+        QueuedCall<Void> repair = newRepair(map, key, ConsistencyLevel.EACH_QUORUM, candidate);
         repair.listen(() -> {
             Cell chosen = repair.chosen;
             if (chosen != null) {
@@ -563,20 +556,18 @@ public final class Coordinator implements Settler {
     /** See {@link CopyPermits#request}. */
     public void requestPermit(
             MapDescriptor map, Key key, Cell candidate, Consumer<CopyPermits.@Nullable Permit> listener) {
-        QueuedCall<Void> call = QueuedCall.repair(
-                context.certain(),
-                map,
-                key,
-                ConsistencyLevel.ALL,
-                candidate,
-                cell -> Step.keep(null),
-                deadlineFromNow());
+        QueuedCall<Void> call = newRepair(map, key, ConsistencyLevel.ALL, candidate);
         call.wantsPermit = true;
         call.listen(() -> {
             Cell newest = call.chosen;
             listener.accept(newest == null ? null : new CopyPermits.Permit(newest, call.ballot));
         });
         queues.add(call);
+    }
+
+    private QueuedCall<Void> newRepair(MapDescriptor map, Key key, ConsistencyLevel level, Cell candidate) {
+        KeyCall call = new KeyCall(context.certain(), map, key, level, deadlineFromNow());
+        return QueuedCall.repair(call, candidate, cell -> Step.keep(null));
     }
 
     /** A replica that does not count yet was not asked, and an old promise may keep a copy of the key out of it. */

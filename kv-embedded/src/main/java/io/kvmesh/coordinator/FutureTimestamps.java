@@ -12,8 +12,8 @@ import java.util.LinkedHashMap;
  * Issues timestamps for writes that must supersede a version from the future. Guarded by its own monitor.
  *
  * <p>Such a version comes from a member whose clock was far ahead. Advancing the hybrid clock past it would spread the
- * error to all other keys, so the write gets a timestamp just above that version instead. Two rules keep these
- * timestamps unique:
+ * error to all other keys, so the write gets a timestamp just above that version instead. The Paxos repair of a read
+ * takes its low ballots from here as well. Two rules keep these timestamps unique:
  *
  * <ol>
  *   <li>Within one generation of the member, the timestamps of a key increase. The last one is remembered for the
@@ -26,8 +26,11 @@ final class FutureTimestamps {
     /** How many keys can get such a timestamp within one operation timeout. */
     static final int KEYS_MAX = 100_000;
 
-    /** The number of residue classes. A write moves its key ahead by at most twice as many microseconds. */
+    /** The number of residue classes. */
     private static final int GENERATIONS = 1_024;
+
+    /** A write moves its key ahead by at most this much. */
+    static final long STEP_MICROS_MAX = 2L * GENERATIONS;
 
     private final long remainder;
     private final long keptNanos;
@@ -59,7 +62,7 @@ final class FutureTimestamps {
         }
         long floorMicros = last == null ? stored.timestampMicros() : Math.max(last.micros, stored.timestampMicros());
         long wanted = remainder + (blind ? 0 : 1);
-        long micros = floorMicros + 1 + Math.floorMod(wanted - floorMicros - 1, 2L * GENERATIONS);
+        long micros = floorMicros + 1 + Math.floorMod(wanted - floorMicros - 1, STEP_MICROS_MAX);
         issued.put(of, new Issued(micros, nowNanos + keptNanos));
         return micros;
     }

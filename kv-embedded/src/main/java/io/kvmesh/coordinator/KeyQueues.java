@@ -1,11 +1,8 @@
 package io.kvmesh.coordinator;
 
-import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.Cell;
-import io.kvmesh.model.Key;
 import io.kvmesh.model.KeyOfMap;
-import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.Version;
 import io.kvmesh.protocol.Arbiter.Claim;
@@ -82,10 +79,11 @@ final class KeyQueues implements PaxosRepair {
     }
 
     @Override
-    public Operation<Cell> read(
-            CoordinatorContext context, MapDescriptor map, Key key, ConsistencyLevel level, long deadlineNanos) {
-        Update<Cell> read = cell -> Step.keep(context.living(cell));
-        return add(QueuedCall.repair(context, map, key, level, null, read, deadlineNanos));
+    public Operation<Cell> read(KeyCall call, Version rejected) {
+        QueuedCall<Cell> repair =
+                QueuedCall.repair(call, null, cell -> Step.keep(call.context().living(cell)));
+        repair.rejected = rejected;
+        return add(repair);
     }
 
     /** Forgets a queue that has no calls. Called under its lock. */

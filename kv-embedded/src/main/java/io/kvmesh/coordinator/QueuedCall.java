@@ -1,9 +1,6 @@
 package io.kvmesh.coordinator;
 
-import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.model.Cell;
-import io.kvmesh.model.Key;
-import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.Version;
 import io.kvmesh.protocol.Arbiter.Claim;
 import io.kvmesh.protocol.CasMachine;
@@ -30,6 +27,12 @@ final class QueuedCall<R> extends UpdateOperation<R> {
 
     /** Whether a repair asks only for a {@link CasMachine.Mode#PERMIT}. Set before the call enters a queue. */
     boolean wantsPermit;
+
+    /**
+     * For the repair of a read, the version whose write-back replicas kept rejecting; else {@link Version#NONE}. Set
+     * before the call enters a queue.
+     */
+    Version rejected = Version.NONE;
 
     /** Null until the call is in a queue. */
     volatile @Nullable KeyQueue queue;
@@ -70,15 +73,7 @@ final class QueuedCall<R> extends UpdateOperation<R> {
     }
 
     /** A call that has the replicas agree on the key and changes nothing. It waits for no function. */
-    static <R> QueuedCall<R> repair(
-            CoordinatorContext context,
-            MapDescriptor map,
-            Key key,
-            ConsistencyLevel level,
-            @Nullable Cell candidate,
-            Update<R> read,
-            long deadlineNanos) {
-        KeyCall call = new KeyCall(context, map, key, level, deadlineNanos);
+    static <R> QueuedCall<R> repair(KeyCall call, @Nullable Cell candidate, Update<R> read) {
         return new QueuedCall<>(call, CasMachine.Mode.REPAIR, candidate, read, Where.INLINE);
     }
 

@@ -86,7 +86,7 @@ public final class ReadOperation extends Operation<Cell> {
     private void onResult(@Nullable Cell cell, @Nullable RingEpoch ownBy, List<HotKeyCache.Lease> leases) {
         Cell living = context.living(cell);
         if (living == null && level.isMajority() && !inBackground && context.hasJustEnded(cell)) {
-            readUnderBallot();
+            readUnderBallot(Version.NONE);
             return;
         }
         Filling fill = filling;
@@ -98,14 +98,14 @@ public final class ReadOperation extends Operation<Cell> {
     }
 
     /** Has the replicas agree on the key, which also deletes a value that has just expired. */
-    private void readUnderBallot() {
+    private void readUnderBallot(Version rejected) {
         driver = null;
         if (inBackground) {
             succeed(null);
             return;
         }
-        Operation<Cell> repair =
-                Objects.requireNonNull(context.paxosRepair()).read(context, map, key, level, deadlineNanos);
+        KeyCall call = new KeyCall(context, map, key, level, deadlineNanos);
+        Operation<Cell> repair = Objects.requireNonNull(context.paxosRepair()).read(call, rejected);
         repair.listen(() -> {
             KvException failure = repair.failureNow();
             if (failure == null) {
@@ -288,7 +288,8 @@ public final class ReadOperation extends Operation<Cell> {
 
         @Override
         public void escalate() {
-            later(read::readUnderBallot);
+            Version rejected = machine.rejectedVersion();
+            later(() -> read.readUnderBallot(rejected));
         }
 
         @Override

@@ -30,6 +30,9 @@ final class WriteDriver extends Driver implements WriteEffects {
     /** A prepare asks further replicas no sooner than this: each of them sends the whole cell. */
     private static final long HURRY_NANOS_MIN = TimeUnit.MILLISECONDS.toNanos(10);
 
+    /** After so many rounds a repair takes ballots from the clock, so that the writes of a busy key cannot starve it. */
+    private static final int LOW_ROUNDS_MAX = 4;
+
     /** The calls for which the driver works. Its methods are called outside the driver's lock. */
     interface Client {
         /** See {@link WriteEffects#complete}. */
@@ -46,6 +49,11 @@ final class WriteDriver extends Driver implements WriteEffects {
 
         /** Whether the calls may run without the turn, on the cell of this member's replica. */
         default boolean isOptimistic() {
+            return false;
+        }
+
+        /** Whether the calls only repair a cell, whose new version is to hide as few later writes as possible. */
+        default boolean wantsLowBallots() {
             return false;
         }
 
@@ -74,7 +82,8 @@ final class WriteDriver extends Driver implements WriteEffects {
     /** Written under the lock. */
     private volatile Machine machine;
 
-    private volatile boolean hasBegun;
+    /** How many rounds have begun. One begins at a time. */
+    private volatile int rounds;
 
     private WriteDriver(
             CoordinatorContext context,
@@ -141,6 +150,9 @@ final class WriteDriver extends Driver implements WriteEffects {
 
     @Override
     Ballot newBallot(Version newerThan) {
+        if (rounds < LOW_ROUNDS_MAX && client.wantsLowBallots() && Ballot.isPast(context, newerThan)) {
+            return Ballot.justAbove(context, key, newerThan);
+        }
         return Ballot.next(
                 context, key.map(), key.key(), machine instanceof WriteMachine, newerThan, givenBeforeMicros);
     }
@@ -148,15 +160,15 @@ final class WriteDriver extends Driver implements WriteEffects {
     @Override
     Round newRound(ReplicaPlan plan, Ballot ballot) {
         boolean isTrusted = ballot.isTrusted(context.stamps());
-        boolean isFirst = !hasBegun;
-        hasBegun = true;
+        int before = rounds;
+        rounds = before + 1;
         if (machine instanceof WriteMachine) {
             long hurryNanos = deadlineNanos - context.operationTimeoutNanos() / 2;
             return new Round(context.self(), plan.quorum(), plan.targets(), ballot.version(), isTrusted, hurryNanos);
         }
         long hurryNanos = context.clock().monotonicNanos()
                 + Math.max(HURRY_NANOS_MIN, context.speculativeDelay().nanos());
-        if (isFirst && isTrusted && ballot.isByClock() && client.isOptimistic() && allowsOptimism(plan)) {
+        if (before == 0 && isTrusted && ballot.isByClock() && client.isOptimistic() && allowsOptimism(plan)) {
             return new Round(context.self(), plan.quorum(), plan.targets(), ballot.version(), true, hurryNanos, true);
         }
         List<NodeId> order = context.nearFirst(plan);

@@ -179,6 +179,11 @@ public final class ReadMachine implements Machine {
         }
     }
 
+    /** After an escalation, the version that replicas kept rejecting; {@link Version#NONE} if the key was just busy. */
+    public Version rejectedVersion() {
+        return sameCellRounds < SAME_CELL_ROUNDS_MAX ? Version.NONE : contested;
+    }
+
     /** The replica that told the newest version, if that is newer than {@code known}; else the empty set. */
     private long newestHolder(Version known) {
         long holder = 0;

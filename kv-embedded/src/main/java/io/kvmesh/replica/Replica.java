@@ -174,6 +174,13 @@ public final class Replica {
             return vote.vote() == Reply.Vote.ACCEPTED || vote.vote() == Reply.Vote.SUPERSEDED;
         }
 
+        /** After a power loss a replica fetches only recent timestamps, so that would not restore an old ballot. */
+        @Override
+        public boolean needsSync() {
+            return accept.kind() == Request.Kind.PROPOSAL
+                    && accept.cell().version().timestampMicros() < clock.wallMicros() - HybridClock.AHEAD_MICROS_MAX;
+        }
+
         @Override
         public void onWritten(@Nullable Version newer) {
             // A clock that was set back can give two writes one version. The engine then keeps the greater value.

@@ -92,7 +92,7 @@ final class LogSyncer {
 
     /** Takes over a write that was appended and applied, and sees to its acknowledgement. */
     void appended(WriteCallback callback, @Nullable Version newer) {
-        if (durability == Durability.PERIODIC) {
+        if (durability == Durability.PERIODIC && !callback.needsSync()) {
             syncing.runAfter(syncIntervalNanos);
             callback.onWritten(newer);
             return;

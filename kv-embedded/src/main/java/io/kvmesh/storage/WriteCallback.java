@@ -17,6 +17,11 @@ public interface WriteCallback {
     /** The write was refused or failed. It is not acknowledged; whether it survives a restart is not known. */
     void onFailed(KvException reason);
 
+    /** Whether the write is to be acknowledged only after a sync, whatever the durability setting. */
+    default boolean needsSync() {
+        return false;
+    }
+
     /** Whether the writing thread has nothing to do but wait for this write, so that it may sync the log itself. */
     default boolean isAwaited() {
         return false;
