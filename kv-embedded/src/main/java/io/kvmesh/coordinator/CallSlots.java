@@ -6,7 +6,7 @@ import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.runtime.Blocking;
 import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.Signal;
-import java.util.ArrayDeque;
+import java.util.concurrent.ConcurrentLinkedDeque;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -15,7 +15,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Limits how many blocking calls have requests under way, so that thousands of threads do not overrun a peer's budget.
- * Safe for any thread. The monitor guards the queue, and is neither taken while the queue is empty nor held in a wait.
+ * Safe for any thread. It has no lock, since the thread that brings a reply must not queue behind thousands of callers.
  *
  * <ol>
  *   <li>A call takes a slot before it begins. If none is free it waits, in the order of arrival.
@@ -36,13 +36,14 @@ final class CallSlots {
     private final long timeoutNanos;
     private final int slotsMax;
     private final AtomicInteger free;
-    private final ArrayDeque<Waiter> waiting = new ArrayDeque<>();
-    private volatile boolean hasWaiters;
+
+    /** The thread that removes a waiter decides its fate: it admits it, fails it, or is that waiter and gives up. */
+    private final ConcurrentLinkedDeque<Waiter> waiting = new ConcurrentLinkedDeque<>();
 
     /** When a call last gave slots back without having failed. Only kept while there are waiters. */
     private volatile long progressNanos;
 
-    private boolean closed;
+    private volatile boolean closed;
 
     private static final class Waiter extends Signal {
         final int slots;
@@ -65,12 +66,12 @@ final class CallSlots {
     }
 
     boolean hasWaiters() {
-        return hasWaiters;
+        return !waiting.isEmpty();
     }
 
     /** Takes a slot if one is free and no call waits for it. */
     boolean tryEnter() {
-        return !hasWaiters && tryTake(1);
+        return !hasWaiters() && tryTake(1);
     }
 
     /**
@@ -101,7 +102,7 @@ final class CallSlots {
             return call.get();
         }
         int slots = Math.min(requests, slotsMax);
-        if (hasWaiters || !tryTake(slots)) {
+        if (hasWaiters() || !tryTake(slots)) {
             await(enqueue(slots, false));
         }
         try {
@@ -125,10 +126,11 @@ final class CallSlots {
     }
 
     /** Fails the calls that wait, and those that would. */
-    synchronized void close() {
+    void close() {
         closed = true;
-        waiting.forEach(Signal::fire);
-        waiting.clear();
+        for (Waiter next = waiting.poll(); next != null; next = waiting.poll()) {
+            next.fire();
+        }
     }
 
     private boolean tryTake(int slots) {
@@ -141,41 +143,40 @@ final class CallSlots {
     }
 
     private void noteProgress() {
-        if (hasWaiters) {
+        if (hasWaiters()) {
             progressNanos = clock.monotonicNanos();
         }
     }
 
     private void giveBack(int slots) {
         free.addAndGet(slots);
-        // A waiter sets the flag before it looks for free slots, so one of the two threads sees the other.
-        if (hasWaiters) {
-            admitWaiters();
-        }
+        // A waiter enters the queue before it looks for free slots, so one of the two threads sees the other.
+        admitWaiters();
     }
 
-    private synchronized Waiter enqueue(int slots, boolean isFirst) {
-        if (closed) {
-            throw storeClosed();
-        }
+    private Waiter enqueue(int slots, boolean isFirst) {
         Waiter waiter = new Waiter(slots);
         if (isFirst) {
             waiting.addFirst(waiter);
         } else {
             waiting.addLast(waiter);
         }
-        hasWaiters = true;
+        if (closed) {
+            close();
+        }
         admitWaiters();
         return waiter;
     }
 
-    private synchronized void admitWaiters() {
+    private void admitWaiters() {
         for (Waiter next = waiting.peek(); next != null && tryTake(next.slots); next = waiting.peek()) {
-            waiting.remove();
-            next.isAdmitted = true;
-            next.fire();
+            if (waiting.remove(next)) {
+                next.isAdmitted = true;
+                next.fire();
+            } else {
+                free.addAndGet(next.slots);
+            }
         }
-        hasWaiters = !waiting.isEmpty();
     }
 
     private void await(Waiter waiter) {
@@ -206,13 +207,9 @@ final class CallSlots {
         }
     }
 
-    private synchronized void cancel(Waiter waiter) {
-        if (waiter.isAdmitted) {
-            free.addAndGet(waiter.slots);
-        } else {
-            waiting.remove(waiter);
-        }
-        admitWaiters();
+    /** A waiter that is no longer in the queue has its slots, unless the store is closed and slots do not matter. */
+    private void cancel(Waiter waiter) {
+        giveBack(waiting.remove(waiter) ? 0 : waiter.slots);
     }
 
     private static StoreClosedException storeClosed() {

@@ -9,6 +9,9 @@ public final class ParkingBlocking implements Blocking {
     /** With fewer callers that wait, too little gets done meanwhile. */
     private static final int CROWD = 3;
 
+    /** With more, a yield only lengthens the run queue in which the threads that bring the replies wait. */
+    private static final int CROWD_MAX = 128;
+
     private static final int YIELDS_MAX = 2;
 
     private final Clock clock;
@@ -29,7 +32,7 @@ public final class ParkingBlocking implements Blocking {
             return park(signal, deadlineNanos);
         }
         int crowd = waitingCallers.incrementAndGet();
-        int yields = crowd < CROWD ? 0 : YIELDS_MAX;
+        int yields = crowd < CROWD || crowd > CROWD_MAX ? 0 : YIELDS_MAX;
         try {
             // An interrupted thread is to learn of that from its wait.
             while (yields > 0
