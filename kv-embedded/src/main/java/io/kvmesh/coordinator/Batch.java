@@ -41,8 +41,6 @@ final class Batch implements WriteDriver.Client {
     /** Whether the calls go ahead of a slow function, without the turn. */
     final boolean bypasses;
 
-    final long deadlineNanos;
-
     private final KeyQueue queue;
     private final CoordinatorContext context;
     private final boolean isBlind;
@@ -128,15 +126,14 @@ final class Batch implements WriteDriver.Client {
             allBlind &= calls.get(i).isBlind();
             latestNanos = calls.get(i).deadlineNanos - latestNanos > 0 ? calls.get(i).deadlineNanos : latestNanos;
         }
-        this.deadlineNanos = latestNanos;
         this.isBlind = allBlind;
         if (isBlind) {
             // Only the last value is sent. The others take effect just before it.
             calls.forEach(call -> call.wrote = true);
-            this.driver = WriteDriver.ofBlindWrite(last, last.compute(null), false, deadlineNanos, this);
+            this.driver = WriteDriver.ofBlindWrite(last, last.compute(null), false, latestNanos, this);
         } else {
             Version known = turn == null ? Version.NONE : turn.stored;
-            this.driver = WriteDriver.ofCas(last, effects -> newCas(last, known, effects), deadlineNanos, this);
+            this.driver = WriteDriver.ofCas(last, effects -> newCas(last, known, effects), latestNanos, this);
         }
     }
 
@@ -164,6 +161,10 @@ final class Batch implements WriteDriver.Client {
         return started;
     }
 
+    long deadlineNanos() {
+        return driver.deadlineNanos;
+    }
+
     boolean hasReleasedTurn() {
         return releasedTurn;
     }
@@ -180,7 +181,7 @@ final class Batch implements WriteDriver.Client {
         }
     }
 
-    /** Stops the machine because the time is over. Called outside the lock. */
+    /** See {@link Driver#expire}. Called outside the lock. */
     void expire() {
         driver.expire();
     }
@@ -197,6 +198,11 @@ final class Batch implements WriteDriver.Client {
             isOptimistic = calls.get(i).isOptimistic() || calls.get(i).isBlind();
         }
         return isOptimistic;
+    }
+
+    @Override
+    public boolean mayProlong() {
+        return calls.get(0).mode != CasMachine.Mode.REPAIR;
     }
 
     @Override

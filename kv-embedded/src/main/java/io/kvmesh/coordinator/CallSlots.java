@@ -20,7 +20,7 @@ import org.slf4j.LoggerFactory;
  * <ol>
  *   <li>A call takes a slot before it begins. If none is free it waits, in the order of arrival.
  *   <li>The operation timeout begins when the call has its slot. A waiting call fails only if no other call gets
- *       anywhere for that long.
+ *       anywhere for twice that long, which is what the calls under way may take.
  *   <li>A call gives its slot back when it ends. It does so earlier while its key has a backlog or a slow function, so
  *       that one key cannot hold up the others.
  * </ol>
@@ -33,7 +33,7 @@ final class CallSlots {
 
     private final Clock clock;
     private final Blocking blocking;
-    private final long timeoutNanos;
+    private final long stallNanos;
     private final int slotsMax;
     private final AtomicInteger free;
 
@@ -60,18 +60,22 @@ final class CallSlots {
     CallSlots(Clock clock, Blocking blocking, int budget, long timeoutNanos) {
         this.clock = clock;
         this.blocking = blocking;
-        this.timeoutNanos = timeoutNanos;
+        this.stallNanos = 2 * timeoutNanos;
         this.slotsMax = Math.max(1, budget / BUDGET_PARTS);
         this.free = new AtomicInteger(slotsMax);
     }
 
-    boolean hasWaiters() {
+    /**
+     * Whether calls wait for slots. Thousands of threads that start at once can keep the transport's threads from the
+     * processors for seconds, so a call whose time ends in such a crowd gets one more timeout.
+     */
+    boolean isCrowded() {
         return !waiting.isEmpty();
     }
 
     /** Takes a slot if one is free and no call waits for it. */
     boolean tryEnter() {
-        return !hasWaiters() && tryTake(1);
+        return !isCrowded() && tryTake(1);
     }
 
     /**
@@ -102,7 +106,7 @@ final class CallSlots {
             return call.get();
         }
         int slots = Math.min(requests, slotsMax);
-        if (hasWaiters() || !tryTake(slots)) {
+        if (isCrowded() || !tryTake(slots)) {
             await(enqueue(slots, false));
         }
         try {
@@ -114,7 +118,7 @@ final class CallSlots {
         }
     }
 
-    /** Gives a slot back, and lets the waiting calls wait for another timeout. */
+    /** Gives a slot back, and lets the waiting calls wait longer. */
     void leave() {
         noteProgress();
         giveBack(1);
@@ -143,7 +147,7 @@ final class CallSlots {
     }
 
     private void noteProgress() {
-        if (hasWaiters()) {
+        if (isCrowded()) {
             progressNanos = clock.monotonicNanos();
         }
     }
@@ -183,11 +187,11 @@ final class CallSlots {
         boolean isAdmitted = false;
         try {
             long before = progressNanos;
-            while (!blocking.await(waiter, clock.monotonicNanos() + timeoutNanos)) {
+            while (!blocking.await(waiter, clock.monotonicNanos() + stallNanos)) {
                 long latest = progressNanos;
                 if (latest == before) {
                     throw new OverloadedException("the call waited for other calls, of which none succeeded within "
-                            + timeoutNanos / 1_000_000 + " ms. Nothing was done; retry later.");
+                            + stallNanos / 1_000_000 + " ms. Nothing was done; retry later.");
                 }
                 before = latest;
             }

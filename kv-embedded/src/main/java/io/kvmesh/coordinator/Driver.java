@@ -42,7 +42,9 @@ abstract class Driver extends EventLock implements Machine.Effects, ReplicaClien
     final CoordinatorContext context;
     final MapDescriptor map;
     final KeyOfMap key;
-    final long deadlineNanos;
+
+    /** Written under the lock. */
+    volatile long deadlineNanos;
 
     // All below is guarded by the lock.
     private final List<ReplicaClient> exchanges = new ArrayList<>(2);
@@ -51,6 +53,7 @@ abstract class Driver extends EventLock implements Machine.Effects, ReplicaClien
     private KeyService.DiskAccess disk = KeyService.DiskAccess.FORBIDDEN;
     private Version above = Version.NONE;
     private int preemptions;
+    private boolean isProlonged;
 
     /** When the round began that followed the latest preemption. */
     private long retriedNanos;
@@ -85,6 +88,11 @@ abstract class Driver extends EventLock implements Machine.Effects, ReplicaClien
 
     /** Whether some replica may have stored a cell that the calls wrote. Called under the lock. */
     abstract boolean mayHaveApplied();
+
+    /** Makes the machine give up its round for a new one; false if it cannot. Called under the lock. */
+    boolean restartRound() {
+        return false;
+    }
 
     /** The machine was stopped without a result. Called once, outside the lock. */
     abstract void onFailure(Failure failure);
@@ -163,7 +171,7 @@ abstract class Driver extends EventLock implements Machine.Effects, ReplicaClien
     public void onTick(long nowNanos) {
         feed(() -> {
             if (nowNanos - deadlineNanos >= 0) {
-                stopAtDeadline();
+                onDeadline();
             } else if (ringWait != null && !machine().isDone()) {
                 endRingWaitIfDue(nowNanos);
             } else {
@@ -256,20 +264,34 @@ abstract class Driver extends EventLock implements Machine.Effects, ReplicaClien
         }
     }
 
-    /** Stops the machine because its time is over. No effect once it has ended. */
+    /** The deadline has come: stops the machine, or moves the deadline. No effect once it has ended. */
     final void expire() {
-        feed(this::stopAtDeadline);
+        feed(this::onDeadline);
     }
 
-    private void stopAtDeadline() {
-        if (!machine().isDone()) {
-            if (!exchanges.isEmpty() && newest().isStampDoubted()) {
-                context.stamps().refused();
-            }
-            String over = context.timeIsOver();
-            String details = details();
-            stop(Failure.Kind.TIMEOUT, over, (verb, what) -> overloaded(what, over + details));
+    private void onDeadline() {
+        if (machine().isDone() || prolong()) {
+            return;
         }
+        if (!exchanges.isEmpty() && newest().isStampDoubted()) {
+            context.stamps().refused();
+        }
+        String over = context.timeIsOver();
+        String details = details();
+        stop(Failure.Kind.TIMEOUT, over, (verb, what) -> overloaded(what, over + details));
+    }
+
+    /**
+     * See {@link CallSlots#isCrowded}. The machine begins a new round, because a replica that has lost its power relies
+     * on no round taking longer than the operation timeout.
+     */
+    private boolean prolong() {
+        long nowNanos = context.clock().monotonicNanos();
+        if (!isProlonged && ringWait == null && context.slots().isCrowded() && restartRound()) {
+            isProlonged = true;
+            deadlineNanos = nowNanos + context.operationTimeoutNanos();
+        }
+        return isProlonged && nowNanos - deadlineNanos < 0;
     }
 
     /** The error of an update whose time ended before it wrote anything. */

@@ -360,7 +360,7 @@ final class KeyQueue extends EventLock {
         List<QueuedCall<?>> running = batch == null ? List.of() : batch.calls;
         QueuedCall<?> any = running.isEmpty() ? waiting.peek() : running.get(0);
         if (any != null
-                && any.context.slots().hasWaiters()
+                && any.context.slots().isCrowded()
                 && (running.size() + waiting.size() >= BACKLOG_CALLS || ahead().isAtLeast(Claim.SLOW))) {
             running.stream().skip(1).forEach(QueuedCall::yieldSlot);
             waiting.forEach(QueuedCall::yieldSlot);
@@ -376,7 +376,7 @@ final class KeyQueue extends EventLock {
     }
 
     private void expireBatch(Batch running, long nowNanos) {
-        if (nowNanos - running.deadlineNanos >= 0) {
+        if (nowNanos - running.deadlineNanos() >= 0) {
             later(running::expire);
         } else {
             running.calls.forEach(call -> expireIfDue(call, nowNanos));
@@ -387,7 +387,7 @@ final class KeyQueue extends EventLock {
     void onDeadline(QueuedCall<?> call) {
         long nowNanos = queues.nowNanos();
         feed(() -> {
-            if (batch != null && nowNanos - batch.deadlineNanos >= 0 && batch.calls.contains(call)) {
+            if (batch != null && nowNanos - batch.deadlineNanos() >= 0 && batch.calls.contains(call)) {
                 // The driver can say which replicas were silent.
                 later(batch::expire);
                 later(() -> feed(() -> expireIfDue(call, nowNanos)));
@@ -405,6 +405,9 @@ final class KeyQueue extends EventLock {
             extendDeadline(call);
         }
         if (call.isGone() || nowNanos - call.deadlineNanos < 0) {
+            return false;
+        }
+        if (call.mode != CasMachine.Mode.REPAIR && call.prolong(nowNanos)) {
             return false;
         }
         fail(call, call.context.timeIsOver());

@@ -38,6 +38,7 @@ public abstract class Operation<R> extends Signal {
     private boolean done;
     private boolean open;
     private boolean hasSlot;
+    private volatile boolean isProlonged;
     private @Nullable R result;
     private @Nullable KvException failure;
 
@@ -160,6 +161,16 @@ public abstract class Operation<R> extends Signal {
         } else {
             context.slots().leave();
         }
+    }
+
+    /** Moves the deadline by one timeout, once, if {@link CallSlots#isCrowded}. Returns whether it has. */
+    final boolean prolong(long nowNanos) {
+        if (isProlonged || !context.slots().isCrowded()) {
+            return false;
+        }
+        isProlonged = true;
+        deadlineNanos = nowNanos + context.operationTimeoutNanos();
+        return true;
     }
 
     /** The deadline has come: fails the operation, or moves the deadline. No effect once it is done. */

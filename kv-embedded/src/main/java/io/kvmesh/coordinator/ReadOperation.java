@@ -141,7 +141,7 @@ public final class ReadOperation extends Operation<Cell> {
         if (running != null) {
             running.expire();
         }
-        if (!isDone()) {
+        if (!isDone() && !prolong(context.clock().monotonicNanos())) {
             failAtDeadline("");
         }
     }
@@ -290,6 +290,12 @@ public final class ReadOperation extends Operation<Cell> {
         public void escalate() {
             Version rejected = machine.rejectedVersion();
             later(() -> read.readUnderBallot(rejected));
+        }
+
+        @Override
+        boolean restartRound() {
+            machine.restart();
+            return true;
         }
 
         @Override

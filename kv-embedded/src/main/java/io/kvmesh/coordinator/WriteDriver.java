@@ -57,6 +57,11 @@ final class WriteDriver extends Driver implements WriteEffects {
             return false;
         }
 
+        /** Whether the calls get a second timeout while {@link CallSlots#isCrowded}. */
+        default boolean mayProlong() {
+            return false;
+        }
+
         /** The replica that is to be among the first to get a prepare; null if there is none. */
         default @Nullable NodeId arbiter(ReplicaPlan plan) {
             return null;
@@ -263,6 +268,20 @@ final class WriteDriver extends Driver implements WriteEffects {
                 ((WriteMachine) machine).onStalled();
             }
         });
+    }
+
+    @Override
+    boolean restartRound() {
+        if (!client.mayProlong()) {
+            return false;
+        }
+        if (machine instanceof CasMachine cas) {
+            cas.restart();
+            return true;
+        }
+        ((WriteMachine) machine).onStalled();
+        // Below a majority a blind write cannot find out what became of its first attempt, and does not escalate.
+        return machine instanceof CasMachine;
     }
 
     /** Stops the machine, and tells the client nothing. */

@@ -54,6 +54,8 @@ public final class CasMachine implements Machine {
         /** A quorum has promised, and late votes or promises must tell what became of an earlier accept. */
         RESOLVING,
         EVALUATING,
+        /** The promises have become too old during the evaluation, whose answer therefore leads to another prepare. */
+        DISCARDING,
         ACCEPTING,
         DONE
     }
@@ -184,6 +186,15 @@ public final class CasMachine implements Machine {
         }
         if (state == State.ACCEPTING || state == State.PREPARING) {
             retry(Retry.NOW);
+        }
+    }
+
+    /** Gives up the present round, whatever it waits for, so that no proposal rests on the promises that it has. */
+    public void restart() {
+        switch (state) {
+            case EVALUATING -> state = State.DISCARDING;
+            case RESOLVING -> retry(Retry.NOW);
+            default -> onStalled();
         }
     }
 
@@ -346,6 +357,9 @@ public final class CasMachine implements Machine {
      * @param next the cell that the calls leave, under the ballot; null if they change nothing
      */
     public void onEvaluated(@Nullable Cell next) {
+        if (state == State.DISCARDING) {
+            retry(Retry.NOW);
+        }
         if (state != State.EVALUATING) {
             return;
         }

@@ -137,6 +137,14 @@ public final class ReadMachine implements Machine {
         read(firstOf(needed != 0 ? needed : ~asked), Request.READ_CELL);
     }
 
+    /** Gives up the present round, and asks for another one. */
+    public void restart() {
+        if (state == State.READING || state == State.WRITING_BACK) {
+            state = State.AWAITING_ROUND;
+            out.nextRound(Retry.NOW, Version.NONE);
+        }
+    }
+
     private void advance() {
         if (state == State.AWAITING_ROUND || !quorum().isReachedBy(answered)) {
             return;

@@ -91,6 +91,36 @@ class BlockingCallersTest {
     }
 
     @Test
+    void callsInACrowdOutlastAStallOfMoreThanOneTimeout() {
+        map.with(ConsistencyLevel.ALL).set(-1, -1);
+
+        allSucceedDespiteAStall(Duration.ZERO, key -> map.set(key, 1));
+        allSucceedDespiteAStall(Duration.ZERO, key -> assertThat(map.get(key)).isEqualTo(1));
+        allSucceedDespiteAStall(
+                Duration.ZERO,
+                key -> assertThat(map.merge(key, 1, Integer::sum)).isEqualTo(2));
+        // The stall begins after the promises.
+        allSucceedDespiteAStall(
+                Duration.ofMillis(25), key -> assertThat(map.replace(key, 2, 3)).isTrue());
+
+        assertThat(map.values()).containsOnly(-1, 3);
+    }
+
+    private void allSucceedDespiteAStall(Duration before, IntConsumer call) {
+        delayFrames(Duration.ofMillis(10));
+        start(call);
+        cluster.runFor(before);
+        cluster.member(1).pause();
+        cluster.member(2).pause();
+        cluster.runFor(Duration.ofMillis(2_500));
+        cluster.member(1).resume();
+        cluster.member(2).resume();
+        cluster.join(Duration.ofMinutes(1));
+        assertThat(failures).isEmpty();
+        cluster.settle();
+    }
+
+    @Test
     void functionsMayWaitForEachOtherAndMakeCalls() {
         AtomicInteger running = new AtomicInteger();
         allSucceed(key -> map.computeIfAbsent(key, same -> {
@@ -125,7 +155,7 @@ class BlockingCallersTest {
         map.with(ConsistencyLevel.ALL).set(-1, -1);
         cluster.network().isolate(0);
         start(key -> map.set(key, key));
-        cluster.join(Duration.ofSeconds(5));
+        cluster.join(Duration.ofSeconds(7));
         assertThat(failures).hasSize(CALLERS);
         assertThat(failures)
                 .filteredOn(OverloadedException.class::isInstance)
