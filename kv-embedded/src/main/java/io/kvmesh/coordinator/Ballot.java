@@ -10,8 +10,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * The version of a cell that this member is about to propose. Immutable.
  *
- * @param isByClock whether this member's clock gave the stamp. Then replicas refuse one that lies far ahead of theirs
- * @param clockOffsetMicros of the clock when it gave the stamp: what becomes of the stamp tells of the clock
+ * @param isByClock whether this member's clock gave the timestamp. Then replicas refuse one that lies far ahead of theirs
+ * @param clockOffsetMicros of the clock when it gave the timestamp: what becomes of the timestamp tells of the clock
  */
 record Ballot(Version version, boolean isByClock, long clockOffsetMicros) {
     /** Of a read. */
@@ -23,12 +23,12 @@ record Ballot(Version version, boolean isByClock, long clockOffsetMicros) {
      * @param above the greatest version that speaks against a lower ballot. One that lies too far ahead for the clock
      *     is followed without it, or else one wrong clock would carry all keys of this member into the future
      * @param plain see {@link Version#isPlain}
-     * @param givenBeforeMicros the greatest stamp that this member gave before the operation began
+     * @param givenBeforeMicros the greatest timestamp that this member gave before the operation began
      * @throws io.kvmesh.api.OverloadedException if too many keys have versions from the future
      */
     static Ballot next(
             CoordinatorContext context, MapId map, Key key, boolean plain, Version above, long givenBeforeMicros) {
-        // Before the stamp: if the clock jumps between, a stamp that follows it must not count for the old offset.
+        // Read first: if the clock jumps before the next line, the timestamp must not count for the old offset.
         long clockOffsetMicros = context.stamps().offsetMicros();
         if (!above.equals(Version.NONE) && !context.stamps().isTooFarAhead(above.timestampMicros())) {
             context.stamps().observe(above.timestampMicros());
@@ -62,7 +62,7 @@ record Ballot(Version version, boolean isByClock, long clockOffsetMicros) {
                 new Version(micros, context.self()), false, context.stamps().offsetMicros());
     }
 
-    /** After the clock was set back it may give the very stamp that the key has from before. */
+    /** After the clock was set back it may give the very timestamp that the key has from before. */
     private static boolean isGivenAgain(CoordinatorContext context, MapId map, Key key, long stampMicros) {
         @Nullable Version stored = context.engine().readVersionResident(map, key);
         return stored != null && stored.equals(new Version(stampMicros, context.self()));

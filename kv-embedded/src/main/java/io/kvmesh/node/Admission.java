@@ -61,7 +61,7 @@ final class Admission implements PeerSessions.Listener {
     /** Where another process was found that has this member's identity. */
     private volatile @Nullable PeerAddress sameIdentity;
 
-    /** Since when each living member has had no session with this one. Changed on the control lane only. */
+    /** Since when each living member has had no session with this one. Changed only on Lane.CONTROL. */
     private final Map<NodeId, Long> sessionlessSinceNanos = new ConcurrentHashMap<>();
 
     private record Rejection(String reason, long atNanos) {}
@@ -84,8 +84,8 @@ final class Admission implements PeerSessions.Listener {
     }
 
     /**
-     * Names a living member that this one cannot reach; empty if there is none. To be called often, on the control
-     * lane.
+     * Names a living member that this one cannot reach; empty if there is none. To be called often, on
+     * {@code Lane.CONTROL}.
      */
     Optional<String> lookForBrokenLink(Predicate<NodeId> hasSession) {
         ClusterView view = membership.get().view();
@@ -124,7 +124,7 @@ final class Admission implements PeerSessions.Listener {
         requireOwnIdentity(wasMember);
     }
 
-    /** Waits for a view of the control lane in any case: before that, the ring lacks the remembered members. */
+    /** Waits for a view from {@code Lane.CONTROL} in any case: before that, the ring lacks the remembered members. */
     private void awaitMembers(boolean wasMember) {
         long deadlineNanos =
                 environment.clock().monotonicNanos() + config.joinTimeout().toNanos();

@@ -12,10 +12,10 @@ import org.jspecify.annotations.Nullable;
 /**
  * The form of a record in a frame, and the record of a segment that is read just now. Not safe for several threads.
  *
- * <p>Flags (1), key size (varint), key, stamp less that of the record before it (signed varint; not in the first record
- * of a frame), expiry less stamp (signed varint, if flagged), limit and extension of an idle time (varints, if
- * flagged), origin (8, if it is another member than the one whose log this is), value size (varint) and value
- * (not in a tombstone).
+ * <p>Flags (1), key size (varint), key, timestamp minus that of the record before it (signed varint; not in the first
+ * record of a frame), expiry minus timestamp (signed varint, if flagged), limit and extension of an idle time (varints,
+ * if flagged), origin (8, if it is another member than the one whose log this is), value size (varint) and value (not
+ * in a tombstone).
  */
 final class LogRecord {
     private static final int FLAG_TOMBSTONE = 1;
@@ -53,12 +53,12 @@ final class LogRecord {
         return OVERHEAD_BYTES_MAX + idleBytes + (long) key.length() + (cell.isTombstone() ? 0 : cell.value().length);
     }
 
-    /** Writes the first record of a frame, whose stamp stands elsewhere, and returns the position behind it. */
+    /** Writes the first record of a frame, whose timestamp stands elsewhere, and returns the position behind it. */
     static int putFirst(Key key, Cell cell, NodeId node, byte[] target, int offset) {
         return putRest(cell, node, target, putKey(key, cell, node, target, offset));
     }
 
-    /** Writes a record behind one with another stamp, and returns the position behind it. */
+    /** Writes a record behind one with another timestamp, and returns the position behind it. */
     static int putNext(Key key, Cell cell, NodeId node, long stampBefore, byte[] target, int offset) {
         int at = putKey(key, cell, node, target, offset);
         at = Varints.put(target, at, unsigned(cell.version().timestampMicros() - stampBefore));
