@@ -54,6 +54,7 @@ final class MissingTypes {
         MissingTypes search = new MissingTypes(registered);
         search.visit(root, root instanceof Class<?> type ? TypeNames.inSource(type) : root.getTypeName());
         search.visitCandidates();
+        search.addJacksonNodes();
         return search;
     }
 
@@ -78,6 +79,7 @@ final class MissingTypes {
             }
         }
         search.visitCandidates();
+        search.addJacksonNodes();
         return search;
     }
 
@@ -181,6 +183,16 @@ final class MissingTypes {
             ObjectType next = unvisited.remove();
             visitFields(next, TypeNames.inSource(next.type()));
         }
+    }
+
+    /** If one class of a JSON tree is missing, the next tree may need any other one. */
+    private void addJacksonNodes() {
+        Optional<Class<?>> first =
+                missing.keySet().stream().filter(JacksonNodes::includes).findFirst();
+        for (Class<?> node : first.map(JacksonNodes::beside).orElse(List.of())) {
+            visitClass(node, TypeNames.inSource(node));
+        }
+        visitCandidates();
     }
 
     private static String adviceInsteadOfRegistering(Class<?> type, CodecException refusal) {

@@ -8,7 +8,9 @@ import java.net.URLClassLoader;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import javax.tools.ToolProvider;
@@ -29,17 +31,26 @@ final class CompiledTypes {
 
     /** Compiles the sources of public types in package {@code app}, each beginning with its declaration. */
     static CompiledTypes of(Path directory, String... sources) {
+        Map<String, String> files = new LinkedHashMap<>();
+        for (String source : sources) {
+            files.put(nameIn(source), "package app;\npublic " + source);
+        }
+        return ofFiles(directory, files);
+    }
+
+    /** Compiles whole source files of any package, each under the simple name of its type. */
+    static CompiledTypes ofFiles(Path directory, Map<String, String> sources) {
         try {
             Path root = Files.createTempDirectory(directory, "version");
             List<String> arguments = new ArrayList<>(List.of("-parameters", "-proc:none", "-d", root.toString()));
-            for (String source : sources) {
-                Path file = root.resolve(nameIn(source) + ".java");
-                Files.writeString(file, "package app;\npublic " + source);
+            for (Map.Entry<String, String> source : sources.entrySet()) {
+                Path file = root.resolve(source.getKey() + ".java");
+                Files.writeString(file, source.getValue());
                 arguments.add(file.toString());
             }
             int status = ToolProvider.getSystemJavaCompiler().run(null, null, null, arguments.toArray(String[]::new));
             if (status != 0) {
-                throw new IllegalArgumentException("the sources do not compile: " + List.of(sources));
+                throw new IllegalArgumentException("the sources do not compile: " + sources.values());
             }
             return new CompiledTypes(new URLClassLoader(new URL[] {url(root)}));
         } catch (IOException e) {
@@ -48,8 +59,12 @@ final class CompiledTypes {
     }
 
     Class<?> type(String name) {
+        return load("app." + name);
+    }
+
+    Class<?> load(String qualifiedName) {
         try {
-            return loader.loadClass("app." + name);
+            return loader.loadClass(qualifiedName);
         } catch (ClassNotFoundException e) {
             throw new IllegalArgumentException(e);
         }

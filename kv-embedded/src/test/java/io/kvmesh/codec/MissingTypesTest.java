@@ -1,8 +1,10 @@
 package io.kvmesh.codec;
 
+import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.kvmesh.api.CodecException;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.EnumSet;
 import java.util.List;
@@ -10,6 +12,7 @@ import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 /** One error names all classes that are missing, and advises only what the builder accepts. */
 class MissingTypesTest {
@@ -61,6 +64,36 @@ class MissingTypesTest {
                 .hasMessageContaining("AtomicLong: this class of the Java library is not supported")
                 .hasMessageEndingWith("register(MissingTypesTest.Cash.class, MissingTypesTest.Price.class,"
                         + " MissingTypesTest.Sku.class, TimeUnit.class)");
+    }
+
+    @Test
+    void oneErrorNamesAllClassesOfAJsonTree(@TempDir Path directory) {
+        String databind = "com.fasterxml.jackson.databind";
+        String head = "package " + databind + ".node; import " + databind + ".JsonNode; public class ";
+        CompiledTypes jackson = CompiledTypes.ofFiles(
+                directory,
+                Map.of(
+                        "JsonNode", "package " + databind + "; public abstract class JsonNode {}",
+                        "JsonNodeFactory", head + "JsonNodeFactory {}",
+                        "ObjectNode", head + "ObjectNode extends JsonNode { JsonNodeFactory factory; }",
+                        "IntNode", head + "IntNode extends JsonNode {}",
+                        "TextNode", head + "TextNode extends JsonNode {}"));
+        Class<?> base = jackson.load(databind + ".JsonNode");
+        Class<?> objectNode = jackson.load(databind + ".node.ObjectNode");
+        Class<?> factory = jackson.load(databind + ".node.JsonNodeFactory");
+        Class<?> textNode = jackson.load(databind + ".node.TextNode");
+
+        for (Class<?> declared : List.of(base, objectNode)) {
+            assertThatThrownBy(() -> codecs.valueCodec(declared))
+                    .hasMessageNotContaining("register the classes that implement it")
+                    .hasMessageEndingWith(
+                            "register(IntNode.class, JsonNodeFactory.class, ObjectNode.class, TextNode.class)");
+        }
+        Codecs partly = new Codecs(List.of(Anything.class, objectNode, factory));
+        assertThatCode(() -> partly.valueCodec(base)).doesNotThrowAnyException();
+        assertThatThrownBy(() -> partly.valueCodec(Anything.class)
+                        .encode(new Anything(textNode.getConstructor().newInstance())))
+                .hasMessageEndingWith("register(IntNode.class, TextNode.class)");
     }
 
     @Test
