@@ -18,7 +18,8 @@ import java.util.Optional;
  * others by two seconds at most.
  *
  * <p>Leases go by the members' wall clocks, as expiry does: a member whose clock differs from the majority's by more
- * than half a second uses the majority's time, once it has compared the clocks.
+ * than half a second uses the majority's time. A call right after a start or a jump of the clock first compares
+ * the clocks. Two members whose clocks differ have no majority, and each goes by its own.
  *
  * <p>Where one of two members has crashed and there is no witness, calls throw {@link UnavailableException}: see
  * {@link KvSettings#goOnAloneAfter}.

@@ -60,6 +60,7 @@ final class LeaseLock implements KvLock {
         if (shared.localQueues.hasWaiters(name)) {
             return Optional.empty();
         }
+        shared.members.ensureClockCompared();
         Acquisition acquisition = new Acquisition();
         try {
             return acquisition.attempt();
@@ -134,6 +135,7 @@ final class LeaseLock implements KvLock {
 
         /** Reads before it competes, since a compare-and-set would delay the holder's renewals and release. */
         private Optional<Hold> poll() {
+            shared.members.ensureClockCompared();
             LockEntry before = polled;
             if (before == null) {
                 polled = LockEntry.released(0);
@@ -280,6 +282,7 @@ final class LeaseLock implements KvLock {
 
         /** The stored entry decides, so a renewal that races with the release cannot take the lock again. */
         private boolean replaceIfHeld(Supplier<LockEntry> next) {
+            shared.members.ensureClockCompared();
             return Boolean.TRUE.equals(entries.change(
                     name,
                     text -> LockEntry.parse(text).belongsTo(token)

@@ -16,6 +16,7 @@ public final class Locks {
     final Clock clock;
     final HybridClock hlc;
     final Blocking blocking;
+    final Members members;
     final LockTokens tokens;
     final LocalLockQueues localQueues = new LocalLockQueues();
     final MeshLockQueues meshQueues;
@@ -40,12 +41,16 @@ public final class Locks {
 
         int count();
 
+        /** Waits briefly for the majority's time, if this member has just started or its wall clock was just set. */
+        void ensureClockCompared();
+
         /** Whether every member is known to choose its tokens above the floor of {@link LockTokens}. */
         boolean allKnowTheFloor();
     }
 
     public Locks(Maps maps, Members members, Clock clock, HybridClock hlc, Blocking blocking, Scheduler scheduler) {
         this.maps = maps;
+        this.members = members;
         this.clock = clock;
         this.hlc = hlc;
         this.blocking = blocking;

@@ -18,6 +18,7 @@ import java.util.concurrent.TimeUnit;
 public final class RateLimiter implements KvRateLimiter {
     private final DistributedKvMap<String, Long> limits;
     private final HybridClock hlc;
+    private final Runnable clockCheck;
     private final String name;
     private final int permits;
     private final long spanMicros;
@@ -29,14 +30,21 @@ public final class RateLimiter implements KvRateLimiter {
         OF_OTHER_LIMIT
     }
 
+    /** @param clockCheck as {@link Locks.Members#ensureClockCompared} */
     public RateLimiter(
-            DistributedKvMap<String, Long> limits, HybridClock hlc, String name, int permits, Duration span) {
+            DistributedKvMap<String, Long> limits,
+            HybridClock hlc,
+            Runnable clockCheck,
+            String name,
+            int permits,
+            Duration span) {
         Spans.require(span, "span");
         if (permits < 1) {
             throw new IllegalArgumentException(permits + " permits must be at least 1");
         }
         this.limits = limits.withTimeToLive(span);
         this.hlc = hlc;
+        this.clockCheck = clockCheck;
         this.name = name;
         this.permits = permits;
         this.spanMicros = TimeUnit.NANOSECONDS.toMicros(span.toNanos());
@@ -45,6 +53,7 @@ public final class RateLimiter implements KvRateLimiter {
 
     @Override
     public boolean tryAcquire() {
+        clockCheck.run();
         Verdict verdict = limits.change(name, refilled -> {
             long nowMicros = hlc.nowMicros();
             return refilled != null && isOutOfReach(refilled, nowMicros)

@@ -6,7 +6,7 @@ import io.kvmesh.transport.Messenger;
 import java.util.function.Supplier;
 
 /** Tells locks which members share them. Immutable, safe for any thread. */
-record LockMembers(Supplier<ClusterView> view, Messenger messenger) implements Locks.Members {
+record LockMembers(Supplier<ClusterView> view, Messenger messenger, Runnable clockCheck) implements Locks.Members {
     /** The first protocol version whose members read the floor of fencing tokens. */
     private static final int FLOOR_VERSION = 6;
 
@@ -24,6 +24,11 @@ record LockMembers(Supplier<ClusterView> view, Messenger messenger) implements L
     @Override
     public int count() {
         return view.get().members().size();
+    }
+
+    @Override
+    public void ensureClockCompared() {
+        clockCheck.run();
     }
 
     /** A member without a session has no known version. */

@@ -8,9 +8,11 @@ import io.kvmesh.model.NodeId;
 import io.kvmesh.replica.PeerCall;
 import io.kvmesh.replica.Refusal;
 import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
+import io.kvmesh.runtime.Blocking;
 import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
+import io.kvmesh.runtime.Signal;
 import io.kvmesh.transport.Messenger;
 import io.kvmesh.transport.Verb;
 import java.time.Duration;
@@ -23,6 +25,7 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -56,6 +59,7 @@ final class MemberClocks {
     private static final int ROUNDS_FOR_ALL = 32;
 
     private final Clock clock;
+    private final Blocking blocking;
     private final Messenger messenger;
     private final Supplier<ClusterView> view;
     private final HybridClock stamps;
@@ -73,6 +77,7 @@ final class MemberClocks {
             HybridClock stamps,
             Duration interval) {
         this.clock = environment.clock();
+        this.blocking = environment.blocking();
         this.messenger = messenger;
         this.view = view;
         this.stamps = stamps;
@@ -96,6 +101,23 @@ final class MemberClocks {
         return Findings.of(view.get(), spans());
     }
 
+    /**
+     * Compares the clocks now, unless that was done since this member started and since its wall clock was last set.
+     * Waits for half a second at most.
+     *
+     * @throws OverloadedException if this member has too many requests under way
+     */
+    void ensureCompared() {
+        if (stamps.isCompared()) {
+            return;
+        }
+        List<NodeId> others = withoutReading();
+        if (!others.isEmpty()) {
+            Question question = ask(others);
+            blocking.awaitInterrupted(question.settled, question.askedNanos + ANSWER_NANOS_MAX);
+        }
+    }
+
     /** How long the last question to each living member took, there and back. */
     synchronized SortedMap<NodeId, Long> roundTripNanos() {
         SortedMap<NodeId, Long> trips = new TreeMap<>();
@@ -110,7 +132,10 @@ final class MemberClocks {
             }
         }
         try {
-            ask(next());
+            List<NodeId> others = next();
+            if (!others.isEmpty()) {
+                ask(others);
+            }
         } catch (OverloadedException e) {
             // This member has more urgent questions; the next round asks these.
         }
@@ -138,24 +163,31 @@ final class MemberClocks {
         return others.subList(0, count);
     }
 
-    private void ask(List<NodeId> others) {
-        if (others.isEmpty()) {
-            return;
-        }
-        long deadlineNanos = clock.monotonicNanos() + ANSWER_NANOS_MAX;
-        new PeerCall(messenger, deadlineNanos, new Question()).ask(others, Verb.CLOCK, 0, request -> {});
+    /** The living members whose clocks are not known now. None after the close. */
+    private synchronized List<NodeId> withoutReading() {
+        ClusterView current = view.get();
+        Set<NodeId> known = spans().keySet();
+        return current.members().keySet().stream()
+                .filter(node -> !closed && current.isAlive(node) && !known.contains(node))
+                .toList();
     }
 
-    private void onTime(NodeId from, long wallMicros, long askedNanos, long nowNanos) {
+    private Question ask(List<NodeId> others) {
+        Question question = new Question(others.size());
+        long deadlineNanos = question.askedNanos + ANSWER_NANOS_MAX;
+        new PeerCall(messenger, deadlineNanos, question).ask(others, Verb.CLOCK, 0, request -> {});
+        return question;
+    }
+
+    /** Holds the monitor throughout, so that {@link #ensureCompared} sees no reading without its correction. */
+    private synchronized void onTime(NodeId from, long wallMicros, long askedNanos, long nowNanos) {
         Reading reading = new Reading(
                 wallMicros - micros(nowNanos),
                 wallMicros - micros(askedNanos),
                 stamps.offsetMicros(),
                 nowNanos,
                 nowNanos - askedNanos);
-        synchronized (this) {
-            readings.put(from, reading);
-        }
+        readings.put(from, reading);
         Findings found = findings();
         if (found.isAgreed()) {
             stamps.correct(found.ownAheadMicros());
@@ -185,6 +217,14 @@ final class MemberClocks {
     /** Awaits the answers of one round. */
     private final class Question implements PeerCall.Asker {
         private final long askedNanos = clock.monotonicNanos();
+        private final AtomicInteger awaited;
+
+        /** Fires when the right time is known, or no further answer will come. */
+        private final Signal settled = new Signal();
+
+        Question(int members) {
+            awaited = new AtomicInteger(members);
+        }
 
         /** The answer is a bare stamp. */
         @Override
@@ -195,11 +235,19 @@ final class MemberClocks {
         @Override
         public void onAnswer(NodeId from, ReplyStatus status, ByteReader answer) {
             onTime(from, answer.readLong(), askedNanos, clock.monotonicNanos());
+            countDown();
         }
 
         @Override
         public void onNone(NodeId from, @Nullable Refusal refusal, String reason) {
             // The last reading stands until it is too old.
+            countDown();
+        }
+
+        private void countDown() {
+            if (awaited.decrementAndGet() == 0 || stamps.isCompared()) {
+                settled.fire();
+            }
         }
     }
 

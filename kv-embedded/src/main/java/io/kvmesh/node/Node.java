@@ -138,7 +138,7 @@ public final class Node implements AutoCloseable {
                 stamps,
                 partitioner,
                 closed::get);
-        locks = newLocks(new LockMembers(view, messenger));
+        locks = newLocks(new LockMembers(view, messenger, this::ensureClockCompared));
         health = new HealthCheck(config, engine, environment.scheduler(), mesh, closed::get);
         admin = new NodeAdmin(
                 engine,
@@ -171,6 +171,12 @@ public final class Node implements AutoCloseable {
         maps.onDropped(map);
         if (mesh != null) {
             mesh.repairHistory().forget(map.id());
+        }
+    }
+
+    private void ensureClockCompared() {
+        if (mesh != null) {
+            mesh.clocks().ensureCompared();
         }
     }
 
@@ -315,7 +321,8 @@ public final class Node implements AutoCloseable {
     }
 
     public KvRateLimiter rateLimiter(String name, int permits, Duration span) {
-        return new RateLimiter(maps.openSystem(SystemMap.LIMITS, Long.class), hlc, name, permits, span);
+        return new RateLimiter(
+                maps.openSystem(SystemMap.LIMITS, Long.class), hlc, this::ensureClockCompared, name, permits, span);
     }
 
     public Admin admin() {

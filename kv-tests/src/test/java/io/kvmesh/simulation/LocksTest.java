@@ -43,6 +43,34 @@ class LocksTest {
     }
 
     @KvSim(members = 3, seeds = 2)
+    void aLeaseHoldsRightAfterAStartWithAWrongClock(SimCluster cluster) {
+        for (int hours : new int[] {-2, 2}) {
+            cluster.member(1).stop();
+            cluster.member(1).clock().setOffset(Duration.ofHours(hours));
+            cluster.member(1).start();
+            try (Hold hold = lock(cluster, 1).tryLock(MINUTE).orElseThrow()) {
+                assertThat(lock(cluster, 0).tryLock()).isEmpty();
+                assertThat(hold.renew()).isTrue();
+            }
+        }
+    }
+
+    @KvSim(members = 3, seeds = 2)
+    void aLeaseHoldsRightAfterAJumpOfTheClock(SimCluster cluster) {
+        cluster.member(1).clock().jump(Duration.ofHours(-2));
+        Hold hold = lock(cluster, 1).tryLock().orElseThrow();
+        assertThat(lock(cluster, 0).tryLock()).isEmpty();
+
+        cluster.member(1).clock().jump(Duration.ofHours(-2));
+        assertThat(hold.renew()).isTrue();
+        assertThat(lock(cluster, 0).tryLock()).isEmpty();
+
+        cluster.member(1).clock().jump(Duration.ofHours(6));
+        hold.close();
+        assertThat(lock(cluster, 0).tryLock()).isPresent();
+    }
+
+    @KvSim(members = 3, seeds = 2)
     void anInterruptedThreadReleasesAndStaysInterrupted(SimCluster cluster) {
         Hold hold = lock(cluster, 0).tryLock().orElseThrow();
         Thread.currentThread().interrupt();

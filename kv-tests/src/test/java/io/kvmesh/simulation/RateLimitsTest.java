@@ -50,6 +50,14 @@ class RateLimitsTest {
         assertThat(passed).isEqualTo(5);
     }
 
+    @KvSim(members = 3, seeds = 2)
+    void aJumpOfOneClockGivesNoFurtherPermits(SimCluster cluster) {
+        KvRateLimiter limiter = cluster.member(1).store().rateLimiter("mail", 5, MINUTE);
+        assertThat(passed(limiter, 8)).isEqualTo(5);
+        cluster.member(1).clock().jump(HOUR.negated());
+        assertThat(passed(limiter, 8)).isZero();
+    }
+
     @KvSim(members = 1, seeds = 1)
     void aClockThatIsSetBackDoesNotBlockALimit(SimCluster cluster) {
         KvRateLimiter limiter = cluster.member(0).store().rateLimiter("mail", 5, MINUTE);
