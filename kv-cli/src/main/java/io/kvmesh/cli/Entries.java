@@ -151,7 +151,7 @@ final class Entries {
         public Integer call() {
             Tree result = operate("type", "get", "key", plainOf("key", key));
             if (result.text("status").equals("not_found")) {
-                throw new Failure(Failure.NO, "map '" + map + "' has no key '" + key + "'");
+                throw new Failure(Failure.NO, "map '" + map + "' has no key " + Output.quoted(key));
             }
             output.result(result.plain(), () -> output.value(output.shown(result.at("value"))));
             return 0;

@@ -264,6 +264,14 @@ class KvTest {
     }
 
     @Test
+    void aMissingKeyIsQuotedOnlyInPart() {
+        Run run = kv("get", "kv.http", "k".repeat(5_000));
+
+        assertThat(run.exitCode).isEqualTo(Failure.NO);
+        assertThat(run.err).contains("has no key 'kkk").hasSizeLessThan(200);
+    }
+
+    @Test
     void theVersionIsShown() {
         assertThat(alone("--version")).matches(run -> run.exitCode == 0 && run.out.startsWith("kv "));
     }
