@@ -19,7 +19,7 @@ public final class PageCache {
     /**
      * Opens the cache that all members share.
      *
-     * @param maker may be called more than once if many need a page at the same time; all get the same one then
+     * @param maker runs once for all members that need a page at the same time, unless a member fails meanwhile
      */
     public PageCache(KvStore store, Function<String, String> maker) {
         this.pages = store.map("pages", String.class, String.class).withTimeToLive(KEPT);
