@@ -75,7 +75,7 @@ public final class BulkCalls {
     /**
      * Makes a call that waits for its operations, once there is room for them.
      *
-     * @throws OverloadedException if none of the calls before it succeeds for the time of an operation
+     * @throws OverloadedException if none of the calls before it succeeds for twice the operation timeout
      */
     public <T extends @Nullable Object> T inWindow(int count, long sumBytes, Supplier<T> call) {
         if (count == 0 || context.isAlone()) {
@@ -121,19 +121,26 @@ public final class BulkCalls {
     }
 
     private void await(Room room) {
-        while (!room.given().isFired()) {
+        if (room.given().isFired()) {
+            return;
+        }
+        context.slots().countWaitingForRoom(1);
+        try {
+            // The calls under way may take two timeouts in a crowd.
+            long stallNanos = 2 * context.operationTimeoutNanos();
             long before = succeededNanos;
-            try {
-                long untilNanos = context.clock().monotonicNanos() + context.operationTimeoutNanos();
-                if (!context.blocking().await(room.given(), untilNanos) && succeededNanos == before) {
+            while (!context.blocking().await(room.given(), context.clock().monotonicNanos() + stallNanos)) {
+                if (succeededNanos == before) {
                     throw new OverloadedException("a call of " + room.bytes()
-                            + " bytes waited for others, of which none succeeded within "
-                            + context.operationTimeoutNanos() / 1_000_000 + " ms. Nothing was written; retry later.");
+                            + " bytes waited for others, of which none succeeded within " + stallNanos / 1_000_000
+                            + " ms. Nothing was written; retry later.");
                 }
-            } catch (InterruptedException e) {
-                throw new WriteTimeoutException(
-                        "the calling thread was interrupted while it waited for other calls", e);
+                before = succeededNanos;
             }
+        } catch (InterruptedException e) {
+            throw new WriteTimeoutException("the calling thread was interrupted while it waited for other calls", e);
+        } finally {
+            context.slots().countWaitingForRoom(-1);
         }
     }
 

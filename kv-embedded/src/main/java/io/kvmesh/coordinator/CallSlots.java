@@ -6,7 +6,9 @@ import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.runtime.Blocking;
 import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.Signal;
+import java.util.Iterator;
 import java.util.concurrent.ConcurrentLinkedDeque;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -37,8 +39,10 @@ final class CallSlots {
     private final int slotsMax;
     private final AtomicInteger free;
 
-    /** The thread that removes a waiter decides its fate: it admits it, fails it, or is that waiter and gives up. */
     private final ConcurrentLinkedDeque<Waiter> waiting = new ConcurrentLinkedDeque<>();
+
+    /** How many calls wait in {@link BulkCalls}. */
+    private final AtomicInteger waitingForRoom = new AtomicInteger();
 
     /** When a call last gave slots back without having failed. Only kept while there are waiters. */
     private volatile long progressNanos;
@@ -47,6 +51,9 @@ final class CallSlots {
 
     private static final class Waiter extends Signal {
         final int slots;
+
+        /** The thread that sets this takes the waiter out of the queue: to admit it, or because it gives up. */
+        final AtomicBoolean isClaimed = new AtomicBoolean();
 
         /** Set before the signal fires, unless the store was closed. */
         boolean isAdmitted;
@@ -66,16 +73,25 @@ final class CallSlots {
     }
 
     /**
-     * Whether calls wait for slots. Thousands of threads that start at once can keep the transport's threads from the
-     * processors for seconds, so a call whose time ends in such a crowd gets one more timeout.
+     * Whether more calls are made than there are slots. Thousands of threads that start at once can keep the
+     * transport's threads from the processors for seconds, so a call whose time ends in a crowd gets one more timeout.
      */
     boolean isCrowded() {
+        return hasWaiters() || waitingForRoom.get() > slotsMax;
+    }
+
+    boolean hasWaiters() {
         return !waiting.isEmpty();
+    }
+
+    /** Counts a call that begins (1) or ends (-1) its wait in {@link BulkCalls}. */
+    void countWaitingForRoom(int change) {
+        waitingForRoom.addAndGet(change);
     }
 
     /** Takes a slot if one is free and no call waits for it. */
     boolean tryEnter() {
-        return !isCrowded() && tryTake(1);
+        return !hasWaiters() && tryTake(1);
     }
 
     /**
@@ -106,7 +122,7 @@ final class CallSlots {
             return call.get();
         }
         int slots = Math.min(requests, slotsMax);
-        if (isCrowded() || !tryTake(slots)) {
+        if (hasWaiters() || !tryTake(slots)) {
             await(enqueue(slots, false));
         }
         try {
@@ -147,7 +163,7 @@ final class CallSlots {
     }
 
     private void noteProgress() {
-        if (isCrowded()) {
+        if (hasWaiters()) {
             progressNanos = clock.monotonicNanos();
         }
     }
@@ -173,14 +189,31 @@ final class CallSlots {
     }
 
     private void admitWaiters() {
-        for (Waiter next = waiting.peek(); next != null && tryTake(next.slots); next = waiting.peek()) {
-            if (waiting.remove(next)) {
+        boolean mayAdmit = hasWaiters();
+        while (mayAdmit) {
+            mayAdmit = admitFirst();
+        }
+    }
+
+    /** Returns false if no call waits, or too few slots are free for the first one. */
+    private boolean admitFirst() {
+        for (Iterator<Waiter> all = waiting.iterator(); all.hasNext(); ) {
+            Waiter next = all.next();
+            if (next.isClaimed.get()) {
+                continue;
+            } else if (!tryTake(next.slots)) {
+                return false;
+            }
+            if (next.isClaimed.compareAndSet(false, true)) {
+                all.remove();
                 next.isAdmitted = true;
                 next.fire();
             } else {
                 free.addAndGet(next.slots);
             }
+            return true;
         }
+        return false;
     }
 
     private void await(Waiter waiter) {
@@ -211,9 +244,13 @@ final class CallSlots {
         }
     }
 
-    /** A waiter that is no longer in the queue has its slots, unless the store is closed and slots do not matter. */
     private void cancel(Waiter waiter) {
-        giveBack(waiting.remove(waiter) ? 0 : waiter.slots);
+        if (waiter.isClaimed.compareAndSet(false, true)) {
+            waiting.remove(waiter);
+            admitWaiters();
+        } else {
+            giveBack(waiter.slots);
+        }
     }
 
     private static StoreClosedException storeClosed() {

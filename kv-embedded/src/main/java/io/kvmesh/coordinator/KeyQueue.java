@@ -360,7 +360,7 @@ final class KeyQueue extends EventLock {
         List<QueuedCall<?>> running = batch == null ? List.of() : batch.calls;
         QueuedCall<?> any = running.isEmpty() ? waiting.peek() : running.get(0);
         if (any != null
-                && any.context.slots().isCrowded()
+                && any.context.slots().hasWaiters()
                 && (running.size() + waiting.size() >= BACKLOG_CALLS || ahead().isAtLeast(Claim.SLOW))) {
             running.stream().skip(1).forEach(QueuedCall::yieldSlot);
             waiting.forEach(QueuedCall::yieldSlot);

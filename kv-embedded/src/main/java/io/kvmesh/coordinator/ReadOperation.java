@@ -99,12 +99,13 @@ public final class ReadOperation extends Operation<Cell> {
 
     /** Has the replicas agree on the key, which also deletes a value that has just expired. */
     private void readUnderBallot(Version rejected) {
+        long untilNanos = Objects.requireNonNull(driver).deadlineNanos;
         driver = null;
         if (inBackground) {
             succeed(null);
             return;
         }
-        KeyCall call = new KeyCall(context, map, key, level, deadlineNanos);
+        KeyCall call = new KeyCall(context, map, key, level, untilNanos);
         Operation<Cell> repair = Objects.requireNonNull(context.paxosRepair()).read(call, rejected);
         repair.listen(() -> {
             KvException failure = repair.failureNow();

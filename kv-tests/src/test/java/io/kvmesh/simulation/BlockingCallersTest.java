@@ -106,6 +106,15 @@ class BlockingCallersTest {
         assertThat(map.values()).containsOnly(-1, 3);
     }
 
+    @Test
+    void callsThatWaitForRoomAreACrowdToo() {
+        map.with(ConsistencyLevel.ALL).set(-1, -1);
+
+        allSucceedDespiteAStall(Duration.ZERO, key -> map.putAll(Map.of(key, 1, CALLERS + key, 2)));
+
+        assertThat(map).hasSize(2 * CALLERS + 1);
+    }
+
     private void allSucceedDespiteAStall(Duration before, IntConsumer call) {
         delayFrames(Duration.ofMillis(10));
         start(call);
