@@ -139,10 +139,12 @@ public final class SimNetwork {
         fault("healed m" + one + " <-> m" + other + ", but not their connection");
     }
 
-    /** A member opens a new connection to whoever listens at an address. */
+    /** A member opens a new connection to an address, which needs both directions. */
     void redial(SimTransport sender, PeerAddress address) {
         SimTransport target = endpoints.get(address);
-        if (target != null && !link(sender.member(), target.member()).isCut()) {
+        if (target != null
+                && !link(sender.member(), target.member()).isCut()
+                && !link(target.member(), sender.member()).isCut()) {
             link(sender.member(), target.member()).heal();
             link(target.member(), sender.member()).heal();
         }

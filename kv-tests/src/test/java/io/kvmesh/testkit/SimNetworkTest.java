@@ -95,6 +95,17 @@ class SimNetworkTest {
     }
 
     @Test
+    void aCutOneWayOutlastsADialFromTheOtherSide() {
+        network.cutOneWay(0, 1);
+
+        transports.get(1).redial(cluster.member(0).address());
+
+        send(0, 1, "lost");
+        cluster.runFor(SECOND);
+        assertThat(received.get(1)).isEmpty();
+    }
+
+    @Test
     void aCutAlsoTakesWhatIsOnTheWay() {
         send(0, 1, "on the way");
         network.cut(0, 1);
