@@ -142,7 +142,7 @@ final class Batch implements WriteDriver.Client {
         CasMachine machine = new CasMachine(call.wantsPermit ? CasMachine.Mode.PERMIT : mode, effects);
         machine.knowOf(known);
         if (!call.rejected.equals(Version.NONE)) {
-            machine.knowOf(call.rejected);
+            machine.repairWithLowBallots(call.rejected);
         }
         if (call.candidate != null) {
             machine.offer(call.candidate);
@@ -203,11 +203,6 @@ final class Batch implements WriteDriver.Client {
     @Override
     public boolean mayProlong() {
         return calls.get(0).mode != CasMachine.Mode.REPAIR;
-    }
-
-    @Override
-    public boolean wantsLowBallots() {
-        return !calls.get(0).rejected.equals(Version.NONE);
     }
 
     @Override
@@ -349,6 +344,17 @@ final class Batch implements WriteDriver.Client {
         }
     }
 
+    @Override
+    public void onRestarted() {
+        long nowNanos = context.clock().monotonicNanos();
+        queue.feed(() -> {
+            Evaluation evaluation = present;
+            if (evaluation != null && evaluation.awaited != null) {
+                detach(evaluation, evaluation.awaited, nowNanos);
+            }
+        });
+    }
+
     private void detachIfSlow(long nowNanos) {
         Evaluation evaluation = present;
         QueuedCall<?> call = evaluation == null ? null : evaluation.awaited;
@@ -359,11 +365,15 @@ final class Batch implements WriteDriver.Client {
         if (sinceNanos != 0
                 ? nowNanos - sinceNanos >= SLOW_NANOS
                 : nowNanos - evaluation.dispatchedNanos >= UNSTARTED_NANOS) {
-            evaluation.awaited = null;
-            keepsTurn = true;
-            queue.onSlowFunction(this, call, nowNanos);
-            seal(evaluation);
+            detach(evaluation, call, nowNanos);
         }
+    }
+
+    private void detach(Evaluation evaluation, QueuedCall<?> call, long nowNanos) {
+        evaluation.awaited = null;
+        keepsTurn = true;
+        queue.onSlowFunction(this, call, nowNanos);
+        seal(evaluation);
     }
 
     /** Gives the machine what the calls up to here leave. */

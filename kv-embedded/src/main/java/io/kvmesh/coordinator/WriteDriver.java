@@ -30,9 +30,6 @@ final class WriteDriver extends Driver implements WriteEffects {
     /** A prepare asks further replicas no sooner than this: each of them sends the whole cell. */
     private static final long HURRY_NANOS_MIN = TimeUnit.MILLISECONDS.toNanos(10);
 
-    /** After so many rounds a repair takes ballots from the clock, so that the writes of a busy key cannot starve it. */
-    private static final int LOW_ROUNDS_MAX = 4;
-
     /** The calls for which the driver works. Its methods are called outside the driver's lock. */
     interface Client {
         /** See {@link WriteEffects#complete}. */
@@ -52,15 +49,13 @@ final class WriteDriver extends Driver implements WriteEffects {
             return false;
         }
 
-        /** Whether the calls only repair a cell, whose new version is to hide as few later writes as possible. */
-        default boolean wantsLowBallots() {
-            return false;
-        }
-
         /** Whether the calls get a second timeout while {@link CallSlots#isCrowded}. */
         default boolean mayProlong() {
             return false;
         }
+
+        /** The machine has given up its round, so an evaluation under way gets no further ticks. */
+        default void onRestarted() {}
 
         /** The replica that is to be among the first to get a prepare; null if there is none. */
         default @Nullable NodeId arbiter(ReplicaPlan plan) {
@@ -87,8 +82,7 @@ final class WriteDriver extends Driver implements WriteEffects {
     /** Written under the lock. */
     private volatile Machine machine;
 
-    /** How many rounds have begun. One begins at a time. */
-    private volatile int rounds;
+    private volatile boolean hasBegun;
 
     private WriteDriver(
             CoordinatorContext context,
@@ -155,25 +149,33 @@ final class WriteDriver extends Driver implements WriteEffects {
 
     @Override
     Ballot newBallot(Version newerThan) {
-        if (rounds < LOW_ROUNDS_MAX && client.wantsLowBallots() && Ballot.isPast(context, newerThan)) {
+        if (machine instanceof CasMachine cas && cas.wantsLowBallot() && allowsLowBallot(newerThan)) {
             return Ballot.justAbove(context, key, newerThan);
         }
         return Ballot.next(
                 context, key.map(), key.key(), machine instanceof WriteMachine, newerThan, givenBeforeMicros);
     }
 
+    /** A member of wire protocol 5 would not sync the proposal, and could lose it with its power. */
+    private boolean allowsLowBallot(Version newerThan) {
+        return Ballot.isPast(context, newerThan)
+                && newPlan().targets().stream()
+                        .allMatch(replica -> context.knowsTables(replica)
+                                || !context.messenger().hasSession(replica));
+    }
+
     @Override
     Round newRound(ReplicaPlan plan, Ballot ballot) {
         boolean isTrusted = ballot.isTrusted(context.stamps());
-        int before = rounds;
-        rounds = before + 1;
+        boolean isFirst = !hasBegun;
+        hasBegun = true;
         if (machine instanceof WriteMachine) {
             long hurryNanos = deadlineNanos - context.operationTimeoutNanos() / 2;
             return new Round(context.self(), plan.quorum(), plan.targets(), ballot.version(), isTrusted, hurryNanos);
         }
         long hurryNanos = context.clock().monotonicNanos()
                 + Math.max(HURRY_NANOS_MIN, context.speculativeDelay().nanos());
-        if (before == 0 && isTrusted && ballot.isByClock() && client.isOptimistic() && allowsOptimism(plan)) {
+        if (isFirst && isTrusted && ballot.isByClock() && client.isOptimistic() && allowsOptimism(plan)) {
             return new Round(context.self(), plan.quorum(), plan.targets(), ballot.version(), true, hurryNanos, true);
         }
         List<NodeId> order = context.nearFirst(plan);
@@ -277,6 +279,7 @@ final class WriteDriver extends Driver implements WriteEffects {
         }
         if (machine instanceof CasMachine cas) {
             cas.restart();
+            later(client::onRestarted);
             return true;
         }
         ((WriteMachine) machine).onStalled();

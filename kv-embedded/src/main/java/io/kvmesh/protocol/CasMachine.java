@@ -31,6 +31,9 @@ public final class CasMachine implements Machine {
     /** How long the machine waits for the promises beyond a quorum, where those may know more. */
     static final long STRAGGLER_WAIT_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
+    /** After so many rounds a repair takes ballots from the clock, so that the writes of a key cannot starve it. */
+    private static final int LOW_ROUNDS_MAX = 4;
+
     private static final long NO_TIME = Long.MIN_VALUE;
 
     /** What the batch consists of. */
@@ -87,6 +90,11 @@ public final class CasMachine implements Machine {
     private AppliedTable table = AppliedTable.EMPTY;
     private Version results = Version.NONE;
 
+    /** How many of the next rounds are to have low ballots, and whether the present one has. */
+    private int lowRounds;
+
+    private boolean isLow;
+
     public CasMachine(Mode mode, WriteEffects out) {
         this(mode, List.of(), out);
     }
@@ -116,6 +124,21 @@ public final class CasMachine implements Machine {
         knowOf(cell.version());
     }
 
+    /**
+     * Makes this the repair of a cell whose write-back was rejected: step 15. Its new version is to hide as few later
+     * writes as possible. Before any round.
+     */
+    public void repairWithLowBallots(Version rejected) {
+        Invariants.check(mode == Mode.REPAIR, "only a repair takes low ballots");
+        knowOf(rejected);
+        lowRounds = LOW_ROUNDS_MAX;
+    }
+
+    /** Whether the ballot of the next round should lie just above the version that it must exceed. */
+    public boolean wantsLowBallot() {
+        return lowRounds > 0;
+    }
+
     /** The version that the first ballot must exceed. */
     public Version above() {
         return above;
@@ -130,6 +153,8 @@ public final class CasMachine implements Machine {
         prepare = next;
         promisedNanos = NO_TIME;
         state = State.PREPARING;
+        isLow = lowRounds > 0;
+        lowRounds -= isLow ? 1 : 0;
         if (round.optimistic()) {
             Invariants.check(mode == Mode.CONDITIONAL && accepts.isEmpty(), "only a first attempt is optimistic");
             Invariants.check(
@@ -222,6 +247,9 @@ public final class CasMachine implements Machine {
         boolean waits = promises.isOpen() && !overdue;
         if (!promises.isPossible()) {
             retry(promises.failure());
+        } else if (isLow && promises.isPromised() && !waits && promises.isRejected()) {
+            // That replica has not told its cell, which may be a later write at ONE.
+            retry(Retry.NOW);
         } else if (promises.isPromised() && !(mode == Mode.REPAIR && waits)) {
             decide(waits);
         }

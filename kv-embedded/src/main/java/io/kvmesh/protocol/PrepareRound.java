@@ -113,6 +113,11 @@ final class PrepareRound {
         return quorum.isReachedBy(promised | pending);
     }
 
+    /** Whether some replica has a newer cell or a higher promise. */
+    boolean isRejected() {
+        return rejected;
+    }
+
     /** Whether a reply can still come. */
     boolean isOpen() {
         return pending != 0;

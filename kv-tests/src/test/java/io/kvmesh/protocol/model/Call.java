@@ -55,6 +55,9 @@ final class Call {
     @Nullable
     Cell chosen;
 
+    /** For a read that has escalated, the version whose write-back was rejected. */
+    Version rejected = Version.NONE;
+
     /** What a repair offers. */
     @Nullable
     Cell offered;

@@ -23,6 +23,7 @@ abstract class Driver implements Machine.Effects {
     private int rounds;
     private boolean ended;
     private boolean crashed;
+    private boolean prolonged;
 
     Driver(Member member, Level level) {
         this.member = member;
@@ -35,6 +36,9 @@ abstract class Driver implements Machine.Effects {
 
     /** The version for the next round of the machine. */
     abstract Version ballotAbove(Version above);
+
+    /** Makes the machine give up its round for a new one. */
+    abstract void restartRound();
 
     /** Ends the calls without a result. */
     abstract void fail(boolean byCrash);
@@ -82,6 +86,13 @@ abstract class Driver implements Machine.Effects {
 
     private void tick(long deadlineNanos) {
         if (ended) {
+            return;
+        } else if (cluster.nowNanos() >= deadlineNanos && !prolonged && cluster.scheduler.prolongs(rounds)) {
+            member.trace(() -> "gives up its round, and gets more time");
+            prolonged = true;
+            restartRound();
+            long untilNanos = cluster.nowNanos() + cluster.scheduler.timeoutNanos();
+            member.later(TICK_NANOS, () -> tick(untilNanos));
             return;
         } else if (cluster.nowNanos() >= deadlineNanos) {
             giveUp("the time is over");

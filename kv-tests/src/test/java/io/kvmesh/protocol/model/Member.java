@@ -104,13 +104,21 @@ final class Member {
 
     /** All that the protocol may assume is that no timestamp comes twice (I5). */
     Version nextVersion(Version above, boolean blind) {
-        long micros = Math.max(clockMicros(), Math.max(lastMicros, above.timestampMicros()) + 1);
+        lastMicros = unusedFrom(Math.max(clockMicros(), Math.max(lastMicros, above.timestampMicros()) + 1), blind);
+        return new Version(lastMicros, id);
+    }
+
+    Version lowestBallot(Version above) {
+        return new Version(unusedFrom(above.timestampMicros() + 1, false), id);
+    }
+
+    private long unusedFrom(long lowestMicros, boolean blind) {
+        long micros = lowestMicros;
         micros += (micros & 1) == (blind ? 0 : 1) ? 0 : 1;
         while (!usedMicros.add(micros)) {
             micros += 2;
         }
-        lastMicros = micros;
-        return new Version(micros, id);
+        return micros;
     }
 
     void learnRing() {

@@ -141,6 +141,11 @@ final class RandomScheduler implements Scheduler {
     }
 
     @Override
+    public boolean prolongs(int rounds) {
+        return rounds % 2 == 1;
+    }
+
+    @Override
     public void keepHint(Request.Accept hint) {
         for (int i = 0; i < HINTS_MAX; i++) {
             if (happens(Scenario.Fault.HINTS, 2)) {

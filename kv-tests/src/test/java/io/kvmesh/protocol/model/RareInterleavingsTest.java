@@ -113,6 +113,28 @@ class RareInterleavingsTest {
     }
 
     @Test
+    void aRepairWithLowBallotsHearsTheReplicaWithTheHighestPromise() {
+        story.begin('B', SET, "ABC");
+        story.deliver('B', "A");
+        story.member('D').setClock(150);
+        Call weak = story.begin('D', SET, Level.ONE, "ABC");
+        story.deliver('D', "C");
+        story.refuse('D', "AB");
+        story.member('E').setClock(200);
+        story.begin('E', PEEK, "AB");
+        story.hold('E', 'A').serve();
+        story.hold('E', 'B').serve();
+        story.member('D').setClock(300);
+        story.begin('D', PEEK, "CA");
+        story.hold('D', 'C').serve();
+
+        Call read = story.finish(story.begin('C', GET, "AB"), "ABC");
+
+        assertThat(story.trace).contains("C escalates its read");
+        assertThat(read.result).isEqualTo(weak.letter);
+    }
+
+    @Test
     void aWriteThatAFallbackMayStillKeepIsNotReportedAsNotApplied() {
         Call set = story.begin('D', SET, Level.SLOPPY, "ABC");
         story.refuse('D', "AB");

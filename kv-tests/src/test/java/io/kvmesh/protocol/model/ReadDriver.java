@@ -27,6 +27,11 @@ final class ReadDriver extends Driver implements ReadMachine.ReadEffects {
     }
 
     @Override
+    void restartRound() {
+        machine.restart();
+    }
+
+    @Override
     public void complete(@Nullable Cell cell) {
         end();
         call.result = Text.value(cell);
@@ -38,6 +43,7 @@ final class ReadDriver extends Driver implements ReadMachine.ReadEffects {
     public void escalate() {
         member.trace(() -> "escalates its read");
         end();
+        call.rejected = machine.rejectedVersion();
         member.enqueue(call);
     }
 

@@ -23,6 +23,11 @@ interface Scheduler {
 
     long timeoutNanos();
 
+    /** Whether a machine that reaches its deadline after so many rounds begins another one, with a new deadline. */
+    default boolean prolongs(int rounds) {
+        return false;
+    }
+
     /** A coordinator or a fallback keeps a cell for the replicas that missed it. */
     void keepHint(Request.Accept hint);
 }

@@ -50,6 +50,9 @@ final class WriteDriver extends Driver implements WriteEffects {
         } else if (machine instanceof CasMachine cas && member.replica.cell() != null) {
             cas.knowOf(Version.of(member.replica.cell()));
         }
+        if (!first.rejected.equals(Version.NONE)) {
+            cas().repairWithLowBallots(first.rejected);
+        }
     }
 
     static boolean isRepair(Call call) {
@@ -77,7 +80,19 @@ final class WriteDriver extends Driver implements WriteEffects {
 
     @Override
     Version ballotAbove(Version above) {
+        if (machine instanceof CasMachine cas && cas.wantsLowBallot()) {
+            return member.lowestBallot(above);
+        }
         return member.nextVersion(above, machine instanceof WriteMachine);
+    }
+
+    @Override
+    void restartRound() {
+        if (machine instanceof CasMachine cas) {
+            cas.restart();
+        } else {
+            ((WriteMachine) machine).onStalled();
+        }
     }
 
     private Cell blindCell(Version version) {
