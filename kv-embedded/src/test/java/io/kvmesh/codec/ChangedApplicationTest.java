@@ -18,6 +18,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A store that one version of an application has written, and another one opens. */
+@Tag("slow")
 class ChangedApplicationTest {
     @TempDir
     private Path directory;
@@ -67,7 +68,6 @@ class ChangedApplicationTest {
     }
 
     @Test
-    @Tag("slow")
     void aValueThatCannotBeDecodedCanBeReplacedAndRemoved() {
         CompiledTypes after = version("record Person(int name) {}");
         Object number = after.make("Person", 1);
@@ -86,7 +86,6 @@ class ChangedApplicationTest {
     }
 
     @Test
-    @Tag("slow")
     void aClassThatCannotBeStoredIsRefusedWhenTheStoreIsOpened() {
         assertThatThrownBy(() -> builder().register(AtomicLong.class).open())
                 .isInstanceOf(CodecException.class)

@@ -14,6 +14,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Values that one version of an application wrote are read by another one. */
+@Tag("slow")
 class EvolutionTest {
     private static final String ADDRESS = "record Address(String street, String town) {}";
 
@@ -90,7 +91,6 @@ class EvolutionTest {
     }
 
     @Test
-    @Tag("slow")
     void aComponentThatMayHaveBeenRenamedIsRefusedUntilTheApplicationSaysSo() {
         CompiledTypes before = version("record Person(String name, int age) {}");
         Object written = before.make("Person", "Ada", 36);

@@ -22,6 +22,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Members that are dead and have no seat are forgotten after a time, and nobody revives them but themselves. */
+@Tag("slow")
 class ForgottenMembersTest {
     private static final long MINUTE = 60 * SECOND;
     private static final long FORGET_AFTER = 2 * MINUTE;
@@ -31,7 +32,6 @@ class ForgottenMembersTest {
 
     @ParameterizedTest
     @CsvSource({"1, 0.0", "2, 0.0", "3, 0.1"})
-    @Tag("slow")
     void manyMoreMembersThanTheBoundComeAndGo(long seed, double loss) {
         TestMesh mesh = new TestMesh(seed);
         mesh.membersMax = 6;
@@ -103,7 +103,6 @@ class ForgottenMembersTest {
     /** It stood still meanwhile, and takes the one that left for alive, and so tells of it. */
     @ParameterizedTest
     @CsvSource({"1, 0.0", "2, 0.0", "3, 0.2"})
-    @Tag("slow")
     void aMemberThatStoodStillDoesNotReviveWhoWasForgotten(long seed, double loss) {
         TestMesh mesh = seated(5, seed, null);
         giveUpSeat(mesh, 4);
@@ -155,7 +154,6 @@ class ForgottenMembersTest {
 
     @ParameterizedTest
     @ValueSource(longs = {1, 2})
-    @Tag("slow")
     void aMemberThatWasDownAndRemembersRevivesNobody(long seed) {
         try (SqliteNodeStore store = SqliteNodeStore.open(directory)) {
             TestMesh mesh = seated(6, seed, store);
@@ -219,7 +217,6 @@ class ForgottenMembersTest {
     /** Its run is the one that was forgotten, so nobody believes others about it, but all meet it themselves. */
     @ParameterizedTest
     @ValueSource(longs = {1, 2, 3})
-    @Tag("slow")
     void aMemberThatWasCutOffForLongComesBack(long seed) {
         TestMesh mesh = new TestMesh(seed);
         mesh.removeAfterNanos = MINUTE;

@@ -27,6 +27,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Rings that were founded apart meet, under virtual time. What members have of data they hand over at once here. */
+@Tag("slow")
 class RingMergeTest {
     private static final long MINUTE = 60 * SECOND;
 
@@ -43,7 +44,6 @@ class RingMergeTest {
         "2, 1, 9, 0.3",
         "1, 2, 10, 0.3"
     })
-    @Tag("slow")
     void theYoungerOfTwoRingsGivesWay(int first, int second, long seed, double loss) {
         TestMesh mesh = apart(seed, first, second);
         RingState older = oldest(mesh);
@@ -60,7 +60,6 @@ class RingMergeTest {
 
     @ParameterizedTest
     @ValueSource(longs = {1, 2, 3, 4})
-    @Tag("slow")
     void ofThreeRingsTheOldestStands(long seed) {
         TestMesh mesh = apart(seed, 3, 2, 4);
         RingState older = oldest(mesh);
@@ -77,7 +76,6 @@ class RingMergeTest {
     /** It missed the decision, and the others have gone meanwhile. */
     @ParameterizedTest
     @ValueSource(longs = {1, 2, 3})
-    @Tag("slow")
     void aMemberThatWasAwayFollows(long seed) {
         TestMesh mesh = apart(seed, 3, 3);
         int away = indexesOf(mesh, youngest(mesh)).get(0);
@@ -142,7 +140,6 @@ class RingMergeTest {
 
     @ParameterizedTest
     @ValueSource(longs = {1, 2, 3, 4, 5, 6})
-    @Tag("slow")
     void bothChangeWhenTheyMeet(long seed) {
         TestMesh mesh = apart(seed, 3, 3);
         mesh.streams = seed % 2 == 0;
@@ -302,7 +299,6 @@ class RingMergeTest {
     /** At first they hardly see each other, and found several rings. */
     @ParameterizedTest
     @CsvSource({"1, 2", "1, 4", "1, 6", "1, 8", "2, 25"})
-    @Tag("slow")
     void twentyThatStartOnABadNetworkEndInOneRing(int expected, long seed) {
         TestMesh mesh = new TestMesh(seed);
         mesh.loss = 0.75;

@@ -15,6 +15,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Members that are dead, cut off or about to go are in the way of a change of the ring, under virtual time. */
+@Tag("slow")
 class RingObstaclesTest {
     private static final long MINUTE = 60 * SECOND;
 

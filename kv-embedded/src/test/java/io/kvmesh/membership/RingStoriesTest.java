@@ -21,12 +21,12 @@ import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** How the ring comes to be and changes, under virtual time. What members gain they have at once here. */
+@Tag("slow")
 class RingStoriesTest {
     private static final long MINUTE = 60 * SECOND;
 
     @ParameterizedTest
     @CsvSource({"1, 1, 1", "2, 2, 2", "3, 3, 3", "3, 2, 4", "7, 3, 5", "20, 2, 6", "20, 3, 7"})
-    @Tag("slow")
     void membersThatStartTogetherFoundOneRing(int count, int expected, long seed) {
         TestMesh mesh = new TestMesh(seed);
         mesh.expectedMembers = expected;
@@ -156,7 +156,6 @@ class RingStoriesTest {
 
     /** Each has a new member that asks for a seat, and could give it one by itself. */
     @Test
-    @Tag("slow")
     void neitherHalfOfARingChangesIt() {
         TestMesh mesh = seated(2, 1);
         RingEpoch before = ring(mesh, 0).epoch();

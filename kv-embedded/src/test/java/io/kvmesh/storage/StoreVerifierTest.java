@@ -25,6 +25,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
+@Tag("slow")
 class StoreVerifierTest {
     @TempDir
     Path temporary;
@@ -144,7 +145,6 @@ class StoreVerifierTest {
     }
 
     @Test
-    @Tag("slow")
     void everyFlippedByteOfATableIsFound() throws IOException {
         filled().close();
         Path table = fixture.directory.resolve("tables/0000000002.sst");

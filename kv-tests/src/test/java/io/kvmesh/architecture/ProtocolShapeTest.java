@@ -18,9 +18,11 @@ import java.util.TreeSet;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** The protocol for one key stays a set of state machines, and its driver stays small. */
+@Tag("slow")
 class ProtocolShapeTest {
     private static final int SYNCHRONIZED_MAX = 40;
     private static final int CYCLE_CLASSES_MAX = 4;

@@ -11,9 +11,11 @@ import java.util.Map;
 import java.util.Set;
 import org.jspecify.annotations.NullMarked;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Every rule of {@link ArchitectureTest} finds what it forbids in the bad examples of package fixture. */
+@Tag("slow")
 class RulesBiteTest {
     private static final String ROOT = "io.kvmesh.architecture.fixture";
 

@@ -47,6 +47,7 @@ import org.junit.jupiter.api.io.TempDir;
 @Tag("campaign")
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @Timeout(value = 5, unit = TimeUnit.MINUTES)
+@Tag("slow")
 class PausedThreadsTest {
     private static final int MEMBERS = 3;
     private static final int CALLERS = 9;
@@ -88,7 +89,6 @@ class PausedThreadsTest {
     }
 
     @Test
-    @Tag("slow")
     void racingCallsAreLinearizableAndNoneFails() throws Exception {
         Race race = new Race();
         long pausesBefore = pauses.count();

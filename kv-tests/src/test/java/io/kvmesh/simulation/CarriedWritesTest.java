@@ -25,6 +25,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** How a write gets from one data centre (members 0 to 2) to another (members 3 to 5, and 6 if it is there). */
+@Tag("slow")
 class CarriedWritesTest {
     private static final List<Integer> EAST = List.of(0, 1, 2);
     private static final List<Integer> WEST = List.of(3, 4, 5);
@@ -63,7 +64,6 @@ class CarriedWritesTest {
     }
 
     @Test
-    @Tag("slow")
     void aCarrierThatStoppedDelaysFewWritesAndLosesNone() {
         twoDataCenters(42);
         map(0).set("k", "v");
@@ -81,7 +81,6 @@ class CarriedWritesTest {
     }
 
     @Test
-    @Tag("slow")
     void replicasThatTheCarrierDoesNotReachGetTheWriteDirectly() {
         twoDataCenters(43);
         map(0).set("k", "v");
@@ -99,7 +98,6 @@ class CarriedWritesTest {
     /** Only the first write that the cut off replica is to carry itself waits, until another one carries it there. */
     @ParameterizedTest
     @CsvSource({"49, ALL", "50, EACH_QUORUM", "51, ALL"})
-    @Tag("slow")
     void aReplicaThatIsCutOffFromTheCoordinatorAnswersThroughTheCarrier(long seed, ConsistencyLevel level) {
         twoDataCenters(seed);
         map(0).set("k", "v");
@@ -114,7 +112,6 @@ class CarriedWritesTest {
 
     @ParameterizedTest
     @CsvSource({"52, ALL", "53, EACH_QUORUM"})
-    @Tag("slow")
     void aReplicaThatNeverMetTheCoordinatorAnswersThroughTheCarrier(long seed, ConsistencyLevel level) {
         cluster = cluster(6, seed);
         cluster.network().cut(0, 4);
@@ -157,7 +154,6 @@ class CarriedWritesTest {
     }
 
     @Seeds({44, 45, 46, 47})
-    @Tag("slow")
     void badLinksLoseNothingThatWasAcknowledged(long seed) {
         twoDataCenters(seed);
         cluster.network()
@@ -189,7 +185,6 @@ class CarriedWritesTest {
     }
 
     @Test
-    @Tag("slow")
     void writesReachBothRingsWhileAMemberJoinsOnTheOtherSide() {
         cluster = cluster(7, 48);
         for (int member = 0; member < 6; member++) {

@@ -25,6 +25,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Members whose directories are raw copies, as a snapshot of the volume or a copy of the machine has them. */
+@Tag("slow")
 class CopiedDirectoriesTest {
     private static final int KEYS = 40;
     private static final Duration LIMIT = Duration.ofMinutes(2);
@@ -155,7 +156,6 @@ class CopiedDirectoriesTest {
 
     /** One copy after the other takes a member's place, while another member has missed some of the writes. */
     @Seeds({1, 2, 3, 4, 5})
-    @Tag("slow")
     void noOlderCopyBringsBackAnOldValue(long seed) {
         start(seed);
         Random random = new Random(seed);
@@ -373,7 +373,6 @@ class CopiedDirectoriesTest {
     }
 
     @Seeds({1, 2, 3})
-    @Tag("slow")
     void aMeshOfCopiesOfDifferentMomentsComparesItselfFirst(long seed) {
         start(seed);
         writeAll(0, "first");

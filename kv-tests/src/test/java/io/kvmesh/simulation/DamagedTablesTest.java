@@ -26,6 +26,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Bits of SSTables change on the disk of a member, and the other replicas make up for it. */
+@Tag("slow")
 class DamagedTablesTest {
     private static final int KEYS = 120;
     private static final Duration REPAIR_LIMIT = Duration.ofMinutes(3);
@@ -180,7 +181,6 @@ class DamagedTablesTest {
     }
 
     @Test
-    @Tag("slow")
     void whatOnlyOneOtherReplicaHasIsWaitedFor() throws IOException {
         start(3, 5);
         writeAll(0, "old");
@@ -323,7 +323,6 @@ class DamagedTablesTest {
     }
 
     @Test
-    @Tag("slow")
     void whatOnlyARemovedMemberHasBesidesIsRefusedAndComesBackWithIt() throws IOException {
         startWithTwoCopies(11);
         writeAll(0, "v");

@@ -26,6 +26,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** No write to a dropped map is acknowledged, and the map leaves nothing behind. */
+@Tag("slow")
 class DroppedMapsTest {
     private static final int VALUE_BYTES = 8_000;
 
@@ -224,7 +225,6 @@ class DroppedMapsTest {
     }
 
     @Test
-    @Tag("slow")
     void aJoinEndsAlthoughItsMapIsDroppedOnTheWay() {
         for (int delayMillis = 0; delayMillis < 3_000; delayMillis += 300) {
             try (SimCluster cluster = SimCluster.of(4).seed(delayMillis)) {
@@ -251,7 +251,6 @@ class DroppedMapsTest {
     }
 
     @Test
-    @Tag("slow")
     void droppedMapsDoNotCountTowardsTheLimit() {
         try (SimCluster cluster = SimCluster.of(2)
                 .configure(builder -> builder.partitions(16))

@@ -33,6 +33,7 @@ import org.junit.jupiter.api.Test;
  * kv-tests/bin/scenario} plays them with real processes; {@link DamagedTablesTest} and {@link DataCentersTest} have
  * more stories of the third kind and the last.
  */
+@Tag("slow")
 class FailureScenariosTest {
     private static final int KEYS = 150;
     private static final int VALUE_CHARACTERS = 4_000;

@@ -29,12 +29,14 @@ import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
  * A replica misses writes and gets them without anybody reading. What a replica itself has is seen by a read at ONE on
  * its member, which asks nobody else.
  */
+@Tag("slow")
 class HintStoriesTest {
     private static final int KEYS = 60;
     private static final Duration REPLAY_LIMIT = Duration.ofMinutes(2);

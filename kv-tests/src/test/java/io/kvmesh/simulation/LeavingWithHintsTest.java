@@ -17,12 +17,14 @@ import java.util.List;
 import java.util.Map;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
  * Nothing depends on a member that has left: its hints are with others. There is one partition, so a member is a
  * replica of all keys or of none.
  */
+@Tag("slow")
 class LeavingWithHintsTest {
     private static final int KEYS = 100;
     private static final Duration LIMIT = Duration.ofMinutes(2);

@@ -26,6 +26,7 @@ import org.junit.jupiter.api.Test;
 
 /** What metrics, alerts and {@code explain} tell of a mesh with faults. */
 @SuppressWarnings("NullAway.Init") // each test starts its cluster with settings of its own
+@Tag("slow")
 class MonitoringTest {
     private static final Duration LIMIT = Duration.ofMinutes(2);
 
@@ -37,7 +38,6 @@ class MonitoringTest {
     }
 
     @Test
-    @Tag("slow")
     void aDeadMemberShowsInAlertsHintsAndLagUntilItIsBack() {
         start(builder -> builder);
         assertThat(metric("kvmesh_members{state='alive'}")).isEqualTo(3);

@@ -27,6 +27,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Replicas that missed something get it from the others, without anybody reading it. */
+@Tag("slow")
 class RepairStoriesTest {
     private static final int KEYS = 200;
     /** Longer than anybody keeps writes for a member that is away. */
@@ -101,7 +102,6 @@ class RepairStoriesTest {
     }
 
     @Seeds({1, 2, 3})
-    @Tag("slow")
     void whatAReplicaMissedForLongArrivesWithOneRepair(long seed) {
         start(3, seed);
         writeAll("old");
@@ -294,7 +294,6 @@ class RepairStoriesTest {
     }
 
     @Test
-    @Tag("slow")
     void everyPartitionIsRepairedByItselfWithinTheInterval() {
         start(3, 7, RepairStoriesTest::shortLived);
         writeAll("v");
@@ -361,7 +360,6 @@ class RepairStoriesTest {
     }
 
     @Seeds({14, 15, 16})
-    @Tag("slow")
     void writesGoOnDuringTheRepairOverABadNetwork(long seed) {
         start(3, seed);
         writeAll("v");
@@ -400,7 +398,6 @@ class RepairStoriesTest {
     }
 
     @Test
-    @Tag("slow")
     void aMapThatTheFirstReplicaNeverHeardOfIsRepaired() {
         start(3, 17);
         cluster.network().isolate(0);
@@ -417,7 +414,6 @@ class RepairStoriesTest {
     }
 
     @Test
-    @Tag("slow")
     void morePagesThanOneAreMovedInBothDirections() {
         start(3, 18, settings -> settings.memtableBytes(1 << 20));
         cluster.network().isolate(2);

@@ -17,8 +17,10 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 
 /** A member of a mesh loses its directory and comes back from a backup. */
+@Tag("slow")
 class RestoredMemberTest {
     private static final Path REPOSITORY = Path.of("/sim/repository");
     private static final int KEYS = 50;

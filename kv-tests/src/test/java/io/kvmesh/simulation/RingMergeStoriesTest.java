@@ -28,6 +28,7 @@ import org.junit.jupiter.params.provider.CsvSource;
  * Rings that were founded apart, each with data of its own, meet. What was acknowledged in any of them is there
  * afterwards: of a key that was written in several the newest version, also if that is a deletion.
  */
+@Tag("slow")
 class RingMergeStoriesTest {
     private static final int KEYS = 40;
     private static final Duration LIMIT = Duration.ofMinutes(3);
@@ -43,7 +44,6 @@ class RingMergeStoriesTest {
 
     @ParameterizedTest
     @CsvSource({"1, 3, 3", "2, 3, 3", "3, 1, 1", "4, 1, 3", "5, 3, 1", "6, 2, 4", "7, 4, 2"})
-    @Tag("slow")
     void allThatWasAcknowledgedOnEitherSideIsThere(long seed, int first, int second) {
         apart(seed, first, second);
         writeOn(0, first);
@@ -64,7 +64,6 @@ class RingMergeStoriesTest {
 
     /** Each time another one, at another moment, of both sides. */
     @Seeds({21, 22, 23, 24, 25, 26})
-    @Tag("slow")
     void membersDieInTheMiddleAndComeBack(long seed) {
         apart(seed, 3, 3);
         writeOn(0, 3);
@@ -189,7 +188,6 @@ class RingMergeStoriesTest {
 
     /** The younger one had one copy of each key; the older one's number stands. */
     @Test
-    @Tag("slow")
     void theReplicationOfTheOlderRingStands() {
         apart(71, List.of(3, 1), 3, 2);
         writeOn(0, 3);
@@ -216,7 +214,6 @@ class RingMergeStoriesTest {
 
     /** The ring is older, so the store gives it what it has before it takes anything from it. */
     @Test
-    @Tag("slow")
     void aStoreThatWasAloneBringsWhatItHasIntoARing() {
         cluster = SimCluster.of(4).seed(62);
         cluster.members().subList(0, 3).forEach(SimMember::start);

@@ -26,6 +26,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Others keep a write for replicas that cannot be reached, where they may, and pass it on. */
+@Tag("slow")
 class SloppyQuorumTest {
     private static final Duration PASSING_LIMIT = Duration.ofMinutes(2);
     private static final MapSpec<String, String> SLOPPY =
@@ -151,7 +152,6 @@ class SloppyQuorumTest {
     }
 
     @Test
-    @Tag("slow")
     void nobodyStandsInForAReplicaThatHasBeenAwayForLongerThanHintsAreKept() {
         start(6, 13, builder -> builder.hintWindow(Duration.ofMinutes(5)).removeAfter(Duration.ZERO));
         List<Integer> replicas = replicas("k");
@@ -267,7 +267,6 @@ class SloppyQuorumTest {
 
     /** In two of these stories members that should stand in have just died themselves. */
     @Seeds({16, 17, 18, 1003, 1047})
-    @Tag("slow")
     void nothingThatWasAcknowledgedIsLostOnceAllAreBack(long seed) {
         start(6, seed);
         List<String> acknowledged = new ArrayList<>();

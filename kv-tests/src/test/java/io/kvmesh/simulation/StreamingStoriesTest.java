@@ -22,6 +22,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** A member that gains partitions fetches them as fast as it may, and after a restart only what it lacks. */
+@Tag("slow")
 class StreamingStoriesTest {
     private static final int KEYS = 400;
     private static final int VALUE_BYTES = 2_000;
@@ -113,7 +114,6 @@ class StreamingStoriesTest {
     }
 
     @Seeds({1, 2, 3, 4})
-    @Tag("slow")
     void aJoinerThatWasKilledHalfWayFetchesOnlyTheRest(long seed) {
         startThree(seed);
         joinUpToHalf();
@@ -148,7 +148,6 @@ class StreamingStoriesTest {
     }
 
     @Seeds({11, 12, 13, 14, 15, 16})
-    @Tag("slow")
     void whatCountsAsFetchedSurvivesALossOfPower(long seed) {
         startThree(seed);
         joinUpToHalf();

@@ -19,8 +19,10 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
+@Tag("slow")
 class DiskSpeedTest {
     private static final Duration MILLI = Duration.ofMillis(1);
     private static final Duration SYNC = Duration.ofMillis(20);

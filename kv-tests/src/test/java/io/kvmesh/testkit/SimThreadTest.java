@@ -18,6 +18,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Several threads of an application in a simulated cluster. */
+@Tag("slow")
 class SimThreadTest {
     private static final Duration LIMIT = Duration.ofMinutes(5);
     private static final Duration LONG = Duration.ofHours(1);
@@ -62,7 +63,6 @@ class SimThreadTest {
     /** Also where one answer is enough, and is there at once. */
     @ParameterizedTest
     @EnumSource(names = {"ONE", "QUORUM"})
-    @Tag("slow")
     void someSeedsLetTwoThreadsLoseAnUpdateAndOthersDoNot(ConsistencyLevel level) {
         int losses = 0;
         int seeds = 20;

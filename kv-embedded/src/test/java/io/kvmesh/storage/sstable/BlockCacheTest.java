@@ -23,6 +23,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** What the cache takes in and keeps. */
+@Tag("slow")
 class BlockCacheTest {
     private static final int RECORDS = 40_000;
     private static final int RECORDS_PER_PAGE = 20;
@@ -158,7 +159,6 @@ class BlockCacheTest {
     }
 
     @Test
-    @Tag("slow")
     void everyReadingIsAHitOrAMissAlsoOfBlocksThatAreGone() throws IOException {
         BlockCache cache = new BlockCache(60_000);
         TableReader table = open(cache);

@@ -3,9 +3,11 @@ package io.kvmesh.examples.counter;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.kvmesh.testkit.SimulationFailure;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** The test kit finds the bug, which a test with one thread, or with luck, does not. */
+@Tag("slow")
 class NaiveCounterTest {
     private static final int SEEDS = 20;
 

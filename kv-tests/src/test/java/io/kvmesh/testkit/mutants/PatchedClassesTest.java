@@ -13,6 +13,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Changing sources and compiling them. Confined to one thread. */
+@Tag("slow")
 class PatchedClassesTest {
     private static final String FILE = "module/io/kvmesh/fixture/Sum.java";
     private static final String SOURCE = """
@@ -90,7 +91,6 @@ class PatchedClassesTest {
     }
 
     @Test
-    @Tag("slow")
     void aChangeThatDoesNotCompileIsToldWithItsPlace() {
         assertThatThrownBy(() -> PatchedClasses.compile(mutant("first + second", "first + third"), root, target))
                 .isInstanceOf(MutantException.class)

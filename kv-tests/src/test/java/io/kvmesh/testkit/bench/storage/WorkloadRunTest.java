@@ -21,6 +21,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** All workloads in this process. Says nothing about speed. Confined to one thread, which starts others. */
+@Tag("slow")
 class WorkloadRunTest {
     private static final int ENTRIES = 20_000;
     private static final int VALUE_BYTES = 100;
@@ -120,7 +121,6 @@ class WorkloadRunTest {
         "INVENTS_A_VALUE, READMISSING, has a value",
         "FAILS, FILLRANDOM, the disk is full",
     })
-    @Tag("slow")
     void aWrongAnswerEndsTheRun(FaultyEngine.Fault fault, Workload workload, String message) {
         assertThatThrownBy(() -> run(filled(fault), settings(workload, "data", 2)))
                 .hasMessageContaining(message);
