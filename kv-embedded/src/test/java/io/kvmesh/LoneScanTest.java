@@ -105,6 +105,9 @@ class LoneScanTest {
         assertThatThrownBy(() -> map.scan(KeyRange.between("b", "a")))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("from 'b' to 'a' ends before it begins");
+        KvMap<byte[], Integer> binary = store.map("binary", byte[].class, Integer.class);
+        assertThatThrownBy(() -> binary.scan(KeyRange.between(new byte[] {2}, new byte[] {1})))
+                .hasMessageContaining("from 0x02 to 0x01 ends before it begins");
         assertThatThrownBy(() -> scan.limit(0)).hasMessageContaining("the limit 0 of a scan must be positive");
         assertThatThrownBy(() -> scan.page(0)).hasMessageContaining("the size 0 of a page must be positive");
     }

@@ -3,6 +3,7 @@ package io.kvmesh.map;
 import io.kvmesh.api.KeyRange;
 import io.kvmesh.api.KvPage;
 import io.kvmesh.api.KvScan;
+import io.kvmesh.codec.KeyText;
 import io.kvmesh.coordinator.MapScan.Found;
 import io.kvmesh.coordinator.RangeScan;
 import io.kvmesh.model.Key;
@@ -39,11 +40,16 @@ record OrderedScan<K, V>(
         Key to = range.to() == null ? null : bound(state, range.to());
         int length = to == null ? -1 : from.compareTo(to);
         if (length > 0) {
-            throw new IllegalArgumentException("a range of map '" + state.name() + "' from '" + range.from() + "' to '"
-                    + range.to() + "' ends before it begins: the first key must not be the greater one");
+            throw new IllegalArgumentException("a range of map '" + state.name() + "' from " + textOf(state, from)
+                    + " to " + textOf(state, Objects.requireNonNull(to))
+                    + " ends before it begins: the first key must not be the greater one");
         }
         KeySpan span = length == 0 ? null : new KeySpan(from, to);
         return new OrderedScan<>(state, levels, span, KeyOrder.ASCENDING, null, Long.MAX_VALUE);
+    }
+
+    private static String textOf(MapState<?, ?> state, Key bound) {
+        return KeyText.of(state.descriptor().keyCodec(), bound.userKey());
     }
 
     private static <K> Key bound(MapState<K, ?> state, K key) {

@@ -280,7 +280,7 @@ public final class Clearings {
         void requireKnown(Key key, @Nullable Version newest) {
             MapStore store = records;
             if (store != null && !store.view().lost().isEmpty()) {
-                store.view().requireKnown(key(map, key.partition()), newest);
+                store.view().requireKnown(MAP, key(map, key.partition()), newest);
             }
         }
 

@@ -1,8 +1,10 @@
 package io.kvmesh.storage;
 
 import io.kvmesh.api.CorruptDataException;
+import io.kvmesh.codec.KeyText;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.KeySpan;
+import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.Version;
 import java.util.List;
@@ -34,10 +36,11 @@ record LostTable(MapId map, long tableId, List<KeySpan> spans, long timestampMic
     }
 
     /** Refuses an answer if the table may have held a newer one. */
-    void requireNotHiding(Key key, @Nullable Version newest) {
+    void requireNotHiding(MapDescriptor descriptor, Key key, @Nullable Version newest) {
         boolean newer = newest != null && newest.timestampMicros() > timestampMicrosMax;
         if (!newer && mayHold(key)) {
-            throw new CorruptDataException("key " + key + " may have been in a table that is lost: " + reason);
+            throw new CorruptDataException("key " + KeyText.of(descriptor.keyCodec(), key.userKey()) + " of map '"
+                    + descriptor.name() + "' may have been in a table that is lost: " + reason);
         }
     }
 

@@ -229,7 +229,7 @@ final class MapStore {
     @Nullable
     Cell[] readAll(List<Key> keys) {
         keys.forEach(key -> cleared.learn(key.partition(), key.partition()));
-        return ask(current -> new ManyReads(current, cleared, keys, counts).read());
+        return ask(current -> new ManyReads(descriptor, current, cleared, keys, counts).read());
     }
 
     /** Asks the present view, and a fresh one when tables were let go of meanwhile. */
@@ -420,7 +420,7 @@ final class MapStore {
                 searchTables(current.tables(), residentOnly);
             }
             if (!needsDisk) {
-                current.requireKnown(key, version);
+                current.requireKnown(descriptor, key, version);
             }
         }
 
@@ -489,12 +489,14 @@ final class MapStore {
      * </ol>
      */
     private static final class ManyReads {
+        private final MapDescriptor map;
         private final MapView view;
         private final Clearings.OfMap cleared;
         private final Wanted[] ascending;
         private final ReadCounts counts;
 
-        ManyReads(MapView view, Clearings.OfMap cleared, List<Key> keys, ReadCounts counts) {
+        ManyReads(MapDescriptor map, MapView view, Clearings.OfMap cleared, List<Key> keys, ReadCounts counts) {
+            this.map = map;
             this.view = view;
             this.cleared = cleared;
             this.counts = counts;
@@ -553,7 +555,7 @@ final class MapStore {
             for (Wanted wanted : ascending) {
                 Cell best = wanted.best;
                 Version newest = best == null ? null : best.version();
-                view.requireKnown(wanted.key, newest);
+                view.requireKnown(map, wanted.key, newest);
                 cleared.requireKnown(wanted.key, newest);
                 cells[wanted.place] = best;
             }

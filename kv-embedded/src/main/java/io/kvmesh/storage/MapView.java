@@ -2,6 +2,7 @@ package io.kvmesh.storage;
 
 import io.kvmesh.model.Key;
 import io.kvmesh.model.KeySpan;
+import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.Version;
 import io.kvmesh.runtime.Invariants;
 import io.kvmesh.storage.memtable.Memtable;
@@ -69,9 +70,9 @@ record MapView(Memtable active, List<Memtable> waiting, List<TableReader> tables
      *
      * @param newest what was found elsewhere
      */
-    void requireKnown(Key key, @Nullable Version newest) {
+    void requireKnown(MapDescriptor map, Key key, @Nullable Version newest) {
         for (int i = 0; i < lost.size(); i++) {
-            lost.get(i).requireNotHiding(key, newest);
+            lost.get(i).requireNotHiding(map, key, newest);
         }
     }
 

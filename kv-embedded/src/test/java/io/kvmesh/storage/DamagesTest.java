@@ -15,6 +15,7 @@ import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.api.StoreException;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.KeySpan;
+import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.storage.Damages.Damage;
 import io.kvmesh.storage.Snapshots.Addition;
 import java.io.IOException;
@@ -221,6 +222,15 @@ class DamagesTest {
                 .as("before the first key")
                 .isNull();
         opened.close();
+    }
+
+    @Test
+    void aKeyOfALostTableIsShownAsTheUserWroteIt() {
+        MapDescriptor map = MapDescriptor.of("years", "string.1", "string.1");
+        LostTable lost = new LostTable(map.id(), 1, List.of(KeySpan.ALL), 10, "it is missing");
+
+        assertThatThrownBy(() -> lost.requireNotHiding(map, key("year"), null))
+                .hasMessage("key 'year' of map 'years' may have been in a table that is lost: it is missing");
     }
 
     @Test
