@@ -401,6 +401,27 @@ class LoneMapTest {
     }
 
     @Test
+    void asynchronousCallsOfADroppedMapFailThroughTheirFutures() {
+        AsyncKvMap<String, Integer> async = map.async();
+        store.drop("m");
+
+        assertDropped(async.get("a"));
+        assertDropped(async.set("a", 1));
+        assertDropped(async.put("a", 1));
+        assertDropped(async.merge("a", 1, Integer::sum));
+        assertDropped(async.touch("a"));
+        assertDropped(async.putAll(Map.of("a", 1)));
+        assertDropped(map.batch().get("a").runAsync());
+    }
+
+    private static void assertDropped(CompletableFuture<?> future) {
+        assertThatThrownBy(future::get)
+                .cause()
+                .isInstanceOf(IllegalStateException.class)
+                .hasMessage("map 'm' was dropped; open it again");
+    }
+
+    @Test
     void theMapsOfTheStoreItselfAreNotForUsers() {
         for (String name : List.of("kv.maps", "kv.cleared")) {
             assertThatThrownBy(() -> store.map(name, String.class, byte[].class))

@@ -43,6 +43,6 @@ public interface KvBatch<K, V> {
     /** Makes all calls, and returns when each has ended. The results are in the order of the calls. */
     List<Result<K, V>> run();
 
-    /** As {@link #run}, and returns at once. The future does not fail. */
+    /** As {@link #run}, and returns at once. The future fails only where {@code run} throws, as on a dropped map. */
     CompletableFuture<List<Result<K, V>>> runAsync();
 }

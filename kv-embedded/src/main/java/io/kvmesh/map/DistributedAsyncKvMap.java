@@ -204,7 +204,7 @@ final class DistributedAsyncKvMap<K, V> implements AsyncKvMap<K, V> {
         long deadlineNanos;
         try {
             deadlineNanos = state.deadlineFromNow();
-        } catch (KvException e) {
+        } catch (KvException | IllegalStateException e) {
             return CompletableFuture.failedFuture(e);
         }
         CompletableFuture<Operation<Void>> read =

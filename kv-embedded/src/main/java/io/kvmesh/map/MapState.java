@@ -345,6 +345,11 @@ public final class MapState<K, V> {
             return coordinator.future(start, decoder);
         } catch (KvException e) {
             return CompletableFuture.failedFuture(e);
+        } catch (IllegalStateException e) {
+            if (isEnded()) {
+                return CompletableFuture.failedFuture(e);
+            }
+            throw e;
         }
     }
 
