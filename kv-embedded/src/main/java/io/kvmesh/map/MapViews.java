@@ -347,8 +347,9 @@ final class MapViews<K, V> {
             if (removed == null) {
                 throw new IllegalStateException("next() was not called, or its key was removed already");
             }
-            removable = null;
             state.writeNow(removed, null, levels, state.deadlineFromNow());
+            // Only now, since the write can fail, and the caller may try again.
+            removable = null;
         }
     }
 }
