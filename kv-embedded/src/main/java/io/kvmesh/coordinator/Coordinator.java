@@ -604,6 +604,22 @@ public final class Coordinator implements Settler {
         return context.isAlone() ? new LoneScan(context, map.id()) : new MeshScan(context, map, level, 0);
     }
 
+    /**
+     * Whether no key of a map has a value. The first page settles that for a large map or a small mesh. Further pages
+     * would take a round trip for nearly every partition, so a range scan asks for all partitions at once.
+     */
+    public boolean isEmpty(MapDescriptor map, ConsistencyLevel level) {
+        if (context.isAlone()) {
+            return scan(map, level).nextKeys().isEmpty();
+        }
+        MeshScan scan = new MeshScan(context, map, level, 0);
+        if (!scan.firstPageOfKeys().isEmpty()) {
+            return false;
+        }
+        RangeScan all = scanRange(map, level, KeySpan.ALL, KeyOrder.ASCENDING, 1);
+        return scan.isAtEnd() || all.nextKeys().isEmpty();
+    }
+
     /** A {@link #scan} that also meets keys that expired within a minute: a member with a slower clock shows them. */
     public MapScan scanToClear(MapDescriptor map, ConsistencyLevel level) {
         return context.isAlone() ? scan(map, level) : new MeshScan(context, map, level, TimeUnit.MINUTES.toMicros(1));

@@ -13,6 +13,7 @@ import io.kvmesh.replica.SpanRequest;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -67,6 +68,30 @@ final class MeshScan implements MapScan {
         return count;
     }
 
+    /** Reads the first page, which may be empty although keys follow it. In a small mesh it spans all partitions. */
+    List<Found> firstPageOfKeys() {
+        Key from = Objects.requireNonNull(next);
+        long nowMicros = context.stamps().nowMicros() - lagMicros;
+        Questions one = round -> {
+            ClusterView view = round.view();
+            KeySpan span = new KeySpan(from, hasOneReplicaSet(view) ? null : endOfRun(view, 0, Integer.MAX_VALUE));
+            return List.of(new Question(round.replicas(0), new SpanRequest(span, Want.KEYS, pageBytes, nowMicros)));
+        };
+        return found(reader.load(one, false).get(0), Want.KEYS);
+    }
+
+    /** Whether the last page was read. */
+    boolean isAtEnd() {
+        return next == null;
+    }
+
+    /** Whether the same members hold all partitions, so that a quorum for one partition is a quorum for all. */
+    private static boolean hasOneReplicaSet(ClusterView view) {
+        List<NodeId> replicas = view.replicas(0);
+        return view.otherRing() == null
+                && IntStream.range(1, view.ring().partitions()).allMatch(each -> view.isReadFrom(each, replicas));
+    }
+
     /** Pages may be empty, as where partitions are. */
     private List<Found> nextFound(Want want) {
         List<Found> found = List.of();
@@ -78,7 +103,10 @@ final class MeshScan implements MapScan {
     }
 
     private List<Found> found(Want want, int partitionEnd) {
-        PageLoad load = load(want, pageBytes, partitionEnd);
+        return found(load(want, pageBytes, partitionEnd), want);
+    }
+
+    private List<Found> found(PageLoad load, Want want) {
         List<Found> found = reader.found(
                 List.of(load),
                 Comparator.naturalOrder(),

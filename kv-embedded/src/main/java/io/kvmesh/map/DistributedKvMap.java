@@ -338,7 +338,7 @@ public final class DistributedKvMap<K, V> extends AbstractMap<K, V> implements K
 
     @Override
     public boolean isEmpty() {
-        return state.scan(levels.read()).nextKeys().isEmpty();
+        return state.isEmpty(levels.read());
     }
 
     @Override

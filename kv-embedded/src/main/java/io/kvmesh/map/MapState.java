@@ -579,6 +579,13 @@ public final class MapState<K, V> {
         return coordinator().scan(descriptor, level);
     }
 
+    /** See {@link Coordinator#isEmpty}. */
+    boolean isEmpty(ConsistencyLevel level) {
+        requireOpen();
+        requireForReads(level);
+        return coordinator().isEmpty(descriptor, level);
+    }
+
     /** See {@link Coordinator#scanToClear}. */
     MapScan scanToClear(ConsistencyLevel level) {
         requireWritable();

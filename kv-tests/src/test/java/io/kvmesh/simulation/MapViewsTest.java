@@ -1,6 +1,7 @@
 package io.kvmesh.simulation;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.KvConfig;
@@ -14,6 +15,7 @@ import io.kvmesh.testkit.junit.KvSim;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.HashMap;
+import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -74,6 +76,48 @@ class MapViewsTest {
         assertThat(map(cluster.member(3)).size()).isEqualTo(149);
         map.clear();
         assertThat(map(cluster.member(2)).isEmpty()).isTrue();
+    }
+
+    @KvSim(members = 4, seeds = 1)
+    void isEmptyTakesAFewRoundTripsHoweverManyPartitionsAreEmpty(SimCluster cluster) {
+        assertIsEmptyIsRightAndCheap(cluster);
+    }
+
+    @KvSim(members = 3, seeds = 1)
+    void isEmptySeesAllPartitionsWhereEachMemberHoldsThem(SimCluster cluster) {
+        assertIsEmptyIsRightAndCheap(cluster);
+    }
+
+    private static void assertIsEmptyIsRightAndCheap(SimCluster cluster) {
+        KvMap<String, Integer> map = map(cluster.member(0));
+        map.with(ConsistencyLevel.ALL).delete("k");
+        long sentBefore = cluster.network().counts().sent();
+        assertThat(map.isEmpty()).isTrue();
+        assertThat(cluster.network().counts().sent() - sentBefore).isLessThan(100);
+
+        for (int i = 0; i < 8; i++) {
+            map.set("k" + i, i);
+            assertThat(map(cluster.member(i % 3)).isEmpty()).isFalse();
+            map.delete("k" + i);
+            assertThat(map(cluster.member(i % 3)).isEmpty()).isTrue();
+        }
+    }
+
+    @KvSim(members = 3, seeds = 1, settings = FewPartitions.class)
+    void anIteratorsRemoveCanBeRepeatedAfterItFailed(SimCluster cluster) {
+        KvMap<String, Integer> map = map(cluster.member(0));
+        map.set("k", 1);
+        Iterator<String> keys = map.keySet().iterator();
+        assertThat(keys.next()).isEqualTo("k");
+        cluster.network().isolate(0);
+        assertThatThrownBy(keys::remove).isInstanceOf(KvException.class);
+        cluster.network().heal();
+        cluster.awaitAllAlive();
+
+        keys.remove();
+
+        assertThat(map.get("k")).isNull();
+        assertThatThrownBy(keys::remove).isInstanceOf(IllegalStateException.class);
     }
 
     @KvSim(members = 3, seeds = 3)
