@@ -15,7 +15,7 @@ import org.jspecify.annotations.Nullable;
  * Plants one bug and lets a campaign, or the test that the bug names, look for it. Confined to one thread.
  *
  * <p>A failing seed or test is a catch only if the product without the bug passes it: else it would be credited with
- * whatever else is wrong.
+ * whatever else is wrong. This class checks that for a seed. {@link Mutants} has checked it for the named tests.
  */
 final class Hunt {
     private static final double NANOS_PER_SECOND = 1e9;
@@ -49,16 +49,11 @@ final class Hunt {
     }
 
     private Verdict runTest(Path classes, long startNanos) throws IOException, InterruptedException {
-        TestRun test = new TestRun(NamedTest.of(mutant, options.root()), options.testClassPath(), options.minutes());
-        List<String> failures = test.run(classes);
+        List<NamedTest> tests = List.of(NamedTest.of(mutant, options.root()));
+        List<String> failures = new TestRun(tests, options.testClassPath(), options.minutes()).run(classes);
         String head = mutant.name() + " test=" + mutant.test();
         if (failures.isEmpty()) {
             return new Verdict(mutant, false, 0, "SURVIVED " + head + took(startNanos));
-        }
-        List<String> withoutBug = test.run(null);
-        if (!withoutBug.isEmpty()) {
-            throw new MutantException("the test " + mutant.test() + " fails without the planted bug '" + mutant.name()
-                    + "' too, which must be mended first:\n" + String.join("\n", withoutBug));
         }
         return new Verdict(mutant, true, 0, "CAUGHT " + head + took(startNanos) + "\n" + String.join("\n", failures));
     }

@@ -7,7 +7,11 @@ import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -45,6 +49,7 @@ public final class Mutants {
                 // All before the first hunt, which takes long: a source that moved on is told at once.
                 requireFit(mutant, options.root(), options.unseen() && !options.campaign());
             }
+            requirePassingTests(chosen, options);
             requireClean(chosen, options);
             return hunt(chosen, options, out);
         } catch (UsageException e) {
@@ -98,6 +103,27 @@ public final class Mutants {
         }
         if (!mutant.scenario().equals(Mutant.ANY)) {
             out.println("    scenario " + mutant.scenario() + ": " + mutant.reason());
+        }
+    }
+
+    /** Runs the named tests on the unchanged product: each test once, in one child process for each module. */
+    private static void requirePassingTests(List<Mutant> mutants, MutantsOptions options)
+            throws IOException, InterruptedException {
+        Map<Path, Set<NamedTest>> byModule = new TreeMap<>();
+        for (Mutant mutant : mutants) {
+            if (options.usesTest(mutant)) {
+                NamedTest test = NamedTest.of(mutant, options.root());
+                byModule.computeIfAbsent(test.module(), module -> new LinkedHashSet<>())
+                        .add(test);
+            }
+        }
+        for (Set<NamedTest> tests : byModule.values()) {
+            List<String> failures =
+                    new TestRun(List.copyOf(tests), options.testClassPath(), options.minutes()).run(null);
+            if (!failures.isEmpty()) {
+                throw new MutantException("a named test fails without a planted bug, and must be fixed first:\n"
+                        + String.join("\n", failures));
+            }
         }
     }
 

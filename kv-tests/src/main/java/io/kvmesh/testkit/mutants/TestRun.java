@@ -13,13 +13,15 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One named test in a child process, run in the directory of its module as Maven runs it. Safe for any thread.
+ * Named tests in one child process, which stops at the first failure. The child runs in the directory of the tests'
+ * module, as under Maven. Safe for any thread.
  *
+ * @param tests at least one, and all of the same module
  * @param classPath the class path of the tests of kv-tests
- * @param minutes how long the test may take
+ * @param minutes how long each test may take
  */
-record TestRun(NamedTest test, String classPath, int minutes) {
-    /** Begins a line of the child that describes one failed test. */
+record TestRun(List<NamedTest> tests, String classPath, int minutes) {
+    /** Begins a line of the child that describes the failed test. */
     static final String FAILED = "TEST-FAILED ";
 
     /** Begins the last line of the child, which has the counts {@code passed} and {@code failed}. */
@@ -30,8 +32,12 @@ record TestRun(NamedTest test, String classPath, int minutes) {
 
     private static final int LINES_MAX = 40;
 
+    TestRun {
+        tests = List.copyOf(tests);
+    }
+
     /**
-     * Returns one line for each failure; none if the test passed.
+     * Returns one line for the first failure; none if the tests passed.
      *
      * @param classesFirst classes that take the place of those of the class path; null for none
      * @throws MutantException if no test ran, or the child did not finish
@@ -40,13 +46,14 @@ record TestRun(NamedTest test, String classPath, int minutes) {
         Path output = Files.createTempFile("kvmesh-test-", ".out");
         try {
             Process child = new ProcessBuilder(command(classesFirst))
-                    .directory(test.module().toFile())
+                    .directory(module().toFile())
                     .redirectErrorStream(true)
                     .redirectOutput(output.toFile())
                     .start();
             try {
-                if (!child.waitFor(minutes, TimeUnit.MINUTES)) {
-                    throw new MutantException(test.className() + " did not end within " + minutes + " minutes");
+                long minutesMax = (long) minutes * tests.size();
+                if (!child.waitFor(minutesMax, TimeUnit.MINUTES)) {
+                    throw new MutantException(name() + " did not end within " + minutesMax + " minutes");
                 }
             } finally {
                 child.destroyForcibly();
@@ -65,9 +72,9 @@ record TestRun(NamedTest test, String classPath, int minutes) {
         if (classesFirst != null) {
             classes.add(classesFirst.toString());
         }
-        classes.add(test.module().resolve("target/test-classes").toString());
+        classes.add(module().resolve("target/test-classes").toString());
         classes.add(classPath);
-        return List.of(
+        List<String> command = new ArrayList<>(List.of(
                 Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                 "-XX:+IgnoreUnrecognizedVMOptions",
                 "--enable-native-access=ALL-UNNAMED",
@@ -77,9 +84,9 @@ record TestRun(NamedTest test, String classPath, int minutes) {
                 "-XX:TieredStopAtLevel=1",
                 "-cp",
                 String.join(File.pathSeparator, classes),
-                CHILD,
-                test.className(),
-                test.method());
+                CHILD));
+        tests.forEach(test -> command.add(test.className() + "#" + test.method()));
+        return command;
     }
 
     /** Takes the failures from what the child prints. */
@@ -88,7 +95,7 @@ record TestRun(NamedTest test, String classPath, int minutes) {
             if (line.startsWith(RESULT)) {
                 Map<String, String> counts = Words.parse(line);
                 if (Words.number(counts, "passed") + Words.number(counts, "failed") == 0) {
-                    throw new MutantException("no test of " + test.className() + " ran: it is skipped, or is no test");
+                    throw new MutantException("no test of " + name() + " ran: it is skipped, or is no test");
                 }
                 return lines.stream()
                         .filter(each -> each.startsWith(FAILED))
@@ -96,7 +103,15 @@ record TestRun(NamedTest test, String classPath, int minutes) {
                         .toList();
             }
         }
-        throw new MutantException(test.className() + " ended without a result:\n"
+        throw new MutantException(name() + " ended without a result:\n"
                 + String.join("\n", lines.subList(Math.max(0, lines.size() - LINES_MAX), lines.size())));
+    }
+
+    private Path module() {
+        return tests.get(0).module();
+    }
+
+    private String name() {
+        return tests.size() == 1 ? tests.get(0).className() : "the run in " + module();
     }
 }

@@ -72,6 +72,18 @@ class MutantsTest {
         assertThat(text(out)).contains("SURVIVED harmless test=MutantFileTest#", "survivors=harmless");
     }
 
+    @Test
+    @Tag("slow")
+    void aTestThatFailsWithoutTheBugCatchesNothing(@TempDir Path root) throws Exception {
+        // The named test fails in this copy of the repository, which has a single planted bug.
+        copy("kv-tests/src/test/java/io/kvmesh/testkit/mutants/MutantsTest.java", root);
+        plantHarmless(root, "", "test: MutantsTest#theListTellsWhatEachBugIs");
+
+        assertThat(run("--root", root.toString())).as("%s%s", out, err).isEqualTo(1);
+        assertThat(text(err)).contains("fails without a planted bug", "MutantsTest#theListTellsWhatEachBugIs");
+        assertThat(text(out)).doesNotContain("CAUGHT");
+    }
+
     @ParameterizedTest
     @CsvSource(
             delimiter = '!',
@@ -90,7 +102,7 @@ class MutantsTest {
 
     @Test
     void aTestThatIsSkippedOrBreaksOffIsNeitherACatchNorAPass() {
-        TestRun test = new TestRun(new NamedTest(ROOT, "SomeTest", ""), "", 1);
+        TestRun test = new TestRun(List.of(new NamedTest(ROOT, "SomeTest", "")), "", 1);
 
         assertThatThrownBy(() -> test.parse(List.of(TestRun.RESULT + "passed=0 failed=0")))
                 .isInstanceOf(MutantException.class)
