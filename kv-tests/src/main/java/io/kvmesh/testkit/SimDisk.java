@@ -88,6 +88,15 @@ public final class SimDisk {
         countUsedBytes();
     }
 
+    /** As {@link #losePower()}, but no unsynced byte of a file survives. Unsynced names are left to chance. */
+    void losePowerAndUnsyncedBytes() {
+        crashProcess();
+        powerLosses++;
+        names.losePower(random);
+        names.files().forEach(SimFile::dropUnsyncedBytes);
+        countUsedBytes();
+    }
+
     /** How often the power was cut. */
     int powerLosses() {
         return powerLosses;

@@ -128,6 +128,15 @@ final class SimFile {
         stablePages.clear();
     }
 
+    /** Leaves only the synced bytes. */
+    void dropUnsyncedBytes() {
+        stablePages.forEach(pages::set);
+        lostPages.forEach(pages::set);
+        stablePages.clear();
+        lostPages.clear();
+        truncate(stableSizeBytes);
+    }
+
     /** Leaves what a loss of power leaves: the synced bytes, and of the others what chance had brought to the disk. */
     void losePower(RandomSource random) {
         lostPages.forEach(stablePages::put);

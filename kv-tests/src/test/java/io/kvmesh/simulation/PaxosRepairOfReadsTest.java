@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.KvMap;
+import io.kvmesh.testkit.PowerLoss;
 import io.kvmesh.testkit.SimCluster;
 import java.time.Duration;
 import org.junit.jupiter.api.AfterEach;
@@ -57,7 +58,7 @@ class PaxosRepairOfReadsTest {
     void theRepairedValueSurvivesAPowerLossRightAfterTheRead() {
         assertThat(map(0).get("k")).isEqualTo("failed");
 
-        cluster.member(1).losePower();
+        PowerLoss.ofAllUnsyncedBytes(cluster.member(1));
         cluster.member(0).kill();
         cluster.member(1).start();
 

@@ -220,6 +220,21 @@ class SimDiskTest {
     }
 
     @Test
+    void theWorstPowerLossLeavesExactlyTheSyncedBytes() throws IOException {
+        for (int seed = 0; seed < 20; seed++) {
+            restart(seed);
+            AppendFile appended = files.create(FILE);
+            files.syncDirectory(DIRECTORY);
+            appended.append(filled(10, 'a'), 0, 10);
+            appended.sync();
+            appended.append(filled(2 * PAGE, 'b'), 0, 2 * PAGE);
+            disk.losePowerAndUnsyncedBytes();
+            files = disk.mount();
+            assertThat(read(FILE)).isEqualTo(filled(10, 'a'));
+        }
+    }
+
+    @Test
     void theSameSeedLeavesTheSame() throws IOException {
         byte[][] contents = new byte[2][];
         for (int run = 0; run < 2; run++) {
