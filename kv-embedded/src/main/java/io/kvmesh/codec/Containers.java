@@ -139,6 +139,7 @@ final class Containers {
                 writeOrder(out, sorted.comparator());
             } else {
                 refuseHiddenOrder(collection);
+                refuseHiddenIdentity(collection.getClass(), collection);
             }
             DeclaredType element = graph.declared().argument(0);
             Object[] elements = collection.toArray();
@@ -198,6 +199,7 @@ final class Containers {
                 writeOrder(out, sorted.comparator());
             } else {
                 refuseHiddenOrder(map.keySet());
+                refuseHiddenIdentity(map.getClass(), map.keySet());
             }
             DeclaredType declared = graph.declared();
             Map.Entry<?, ?>[] entries = map.entrySet().toArray(new Map.Entry<?, ?>[0]);
@@ -382,6 +384,16 @@ final class Containers {
         Spliterator<?> walk = elements.spliterator();
         if (walk.hasCharacteristics(Spliterator.SORTED)) {
             requireKnown(walk.getComparator());
+        }
+    }
+
+    /** A view also hides that its collection compares by identity. Equal keys would be read as one. */
+    private static void refuseHiddenIdentity(Class<?> view, Collection<?> keys) {
+        if (isCopyOfUnordered(view)) {
+            List<?> all = new ArrayList<>(keys);
+            if (new HashSet<>(all).size() < all.size()) {
+                throw new CodecFault("the set or map has keys that are equal to each other; write it as a list");
+            }
         }
     }
 

@@ -14,6 +14,7 @@ import java.util.Collections;
 import java.util.EnumSet;
 import java.util.HashMap;
 import java.util.HashSet;
+import java.util.IdentityHashMap;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.LinkedList;
@@ -98,6 +99,19 @@ class ObjectValueCodecTest {
                 DayOfWeek.FRIDAY,
                 EnumSet.of(Month.MAY, Month.JUNE));
         assertThat(codec.decode(codec.encode(new Holder(parts)))).isEqualTo(new Holder(parts));
+    }
+
+    @Test
+    void aViewOfAnIdentityMapWithEqualKeysIsRefused() {
+        ValueCodec<Holder> codec = new Codecs(List.of(Holder.class)).valueCodec(Holder.class);
+        IdentityHashMap<Object, Integer> map = new IdentityHashMap<>();
+        map.put(new UUID(1, 2), 1);
+        map.put(new UUID(1, 2), 2);
+        for (Object view : List.of(Collections.unmodifiableMap(map), Collections.unmodifiableSet(map.keySet()))) {
+            assertThatThrownBy(() -> codec.encode(new Holder(view)))
+                    .isInstanceOf(CodecException.class)
+                    .hasMessageContaining("keys that are equal to each other");
+        }
     }
 
     @Test
