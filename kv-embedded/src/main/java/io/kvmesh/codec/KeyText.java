@@ -46,13 +46,22 @@ public final class KeyText {
      * is a key that the codec of this name cannot have written.
      */
     public static String of(String codecName, byte[] encoded) {
+        return of(codecName, encoded, CHARACTERS_MAX);
+    }
+
+    /** As {@link #of(String, byte[])}, for a message that shows two keys and no more of them than of one. */
+    public static String ofOneOfTwo(String codecName, byte[] encoded) {
+        return of(codecName, encoded, CHARACTERS_MAX / 2);
+    }
+
+    private static String of(String codecName, byte[] encoded, int charactersMax) {
         String text;
         try {
             text = decode(codecName, new ByteReader(encoded));
         } catch (RuntimeException notOfThisCodec) {
             text = hex(encoded);
         }
-        return printable(text);
+        return printable(text, charactersMax);
     }
 
     private static String decode(String codecName, ByteReader in) {
@@ -101,9 +110,9 @@ public final class KeyText {
     }
 
     /** Messages end up in logs, where a line break in a key could pass for another entry. */
-    private static String printable(String text) {
+    private static String printable(String text, int charactersMax) {
         StringBuilder line = new StringBuilder();
-        text.codePoints().limit(CHARACTERS_MAX).forEach(point -> {
+        text.codePoints().limit(charactersMax).forEach(point -> {
             int type = Character.getType(point);
             if (type == Character.CONTROL
                     || type == Character.LINE_SEPARATOR
@@ -113,6 +122,6 @@ public final class KeyText {
                 line.appendCodePoint(point);
             }
         });
-        return text.codePointCount(0, text.length()) > CHARACTERS_MAX ? line + "..." : line.toString();
+        return text.codePointCount(0, text.length()) > charactersMax ? line + "..." : line.toString();
     }
 }

@@ -49,7 +49,7 @@ record OrderedScan<K, V>(
     }
 
     private static String textOf(MapState<?, ?> state, Key bound) {
-        return KeyText.of(state.descriptor().keyCodec(), bound.userKey());
+        return KeyText.ofOneOfTwo(state.descriptor().keyCodec(), bound.userKey());
     }
 
     private static <K> Key bound(MapState<K, ?> state, K key) {
