@@ -10,7 +10,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * The version of a cell that this member is about to propose. Immutable.
  *
- * @param isByClock whether this member's clock gave the timestamp. Then replicas refuse one that lies far ahead of theirs
+ * @param isByClock whether this member's clock gave the timestamp. Then replicas refuse one far ahead of their clocks
  * @param clockOffsetMicros of the clock when it gave the timestamp: what becomes of the timestamp tells of the clock
  */
 record Ballot(Version version, boolean isByClock, long clockOffsetMicros) {
