@@ -339,7 +339,8 @@ public abstract class KvSettings<B extends KvSettings<B>> {
 
     /**
      * How long one operation may take before it fails. Default 2 s. It does not cut short an access to this member's
-     * disk that the calling thread makes itself.
+     * disk that the calling thread makes itself. While blocking calls are so many that some wait for their turn, an
+     * operation can take twice as long.
      */
     public B operationTimeout(Duration value) {
         operationTimeout = Objects.requireNonNull(value, "operationTimeout");
