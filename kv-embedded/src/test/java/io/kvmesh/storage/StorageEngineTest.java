@@ -107,6 +107,24 @@ class StorageEngineTest {
     }
 
     @Test
+    void aFlushKeepsEveryTombstone() {
+        StorageEngine engine = fixture().open();
+        String[] cities = {"bern", "oslo", "rome"};
+        for (String city : cities) {
+            write(engine, city, cell("1", 10));
+        }
+        engine.flush();
+        for (String city : cities) {
+            write(engine, city, tombstone(20));
+        }
+        engine.flush();
+        for (String city : cities) {
+            assertThat(engine.read(CITIES.id(), key(city))).as(city).isEqualTo(tombstone(20));
+        }
+        engine.close();
+    }
+
+    @Test
     void expiryAndOriginRoundTripThroughLogAndTable() {
         StorageFixture fixture = fixture();
         Cell expiring = Cell.expiring(new byte[] {1, 2}, new Version(5, new NodeId(-3)), 99);

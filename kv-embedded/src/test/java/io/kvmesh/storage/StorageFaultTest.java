@@ -84,6 +84,26 @@ class StorageFaultTest {
     }
 
     @Test
+    void aFlushSyncsItsTableBeforeTheManifestNamesIt() {
+        StorageFixture fixture = new StorageFixture(temporary.resolve("order"));
+        StorageEngine engine = fixture.open();
+        writeCities(engine);
+        int before = fixture.files.calls().size();
+        engine.flush();
+        List<String> calls = fixture.files.calls().stream().skip(before).toList();
+        engine.close();
+
+        assertThat(calls).anyMatch(call -> call.contains("manifest-"));
+        assertThat(calls.stream()
+                        .takeWhile(call -> !call.contains("manifest-"))
+                        .filter(call -> call.matches("(append|sync) .*\\.(sst|tmp)")))
+                .as("the writes and syncs of the table among %s", calls)
+                .last()
+                .asString()
+                .startsWith("sync ");
+    }
+
+    @Test
     void aDiskFullAtAnyCallOfAFlushLosesNothing() {
         int failures = 0;
         for (int call = 0; flushFails(call); call++) {

@@ -252,6 +252,33 @@ class TwoMembersTest {
     }
 
     @Test
+    void theSecondOfThreeToStopHandsItsWritesToTheLast() {
+        start(3, (index, builder) -> builder.hintWindow(Duration.ZERO));
+        cluster.member(0).stop();
+        cluster.network().cutOneWay(1, 2);
+        map(1).with(ONE).set(0, "only here");
+        cluster.network().heal();
+        cluster.member(1).stop();
+        assertThat(map(2).get(0)).isEqualTo("only here");
+    }
+
+    @Test
+    void aReturningMemberHasAllWritesOnceItCounts() {
+        start(2, (index, builder) -> builder.hintWindow(Duration.ZERO));
+        cluster.member(1).stop();
+        // Copying these keys takes more round trips than the change of the ring does.
+        int missed = 10 * KEYS;
+        IntStream.range(0, missed).forEach(key -> map(0).set(key, "missed"));
+        cluster.network().use(LinkSettings.RELIABLE.withDelay(Duration.ofMillis(5), Duration.ofMillis(6)));
+        cluster.member(1).start();
+        cluster.runUntil("both members count", () -> admin(1).away().isEmpty(), LIMIT);
+
+        cluster.member(0).kill();
+        KvMap<Integer, String> own = map(1).with(ONE);
+        IntStream.range(0, missed).forEach(key -> assertThat(own.get(key)).isEqualTo("missed"));
+    }
+
+    @Test
     void aCloseIsBoundedWhenTheOtherDoesNotAnswer() {
         start(2);
         cluster.member(0).pause();

@@ -132,6 +132,7 @@ class MutantsTest {
                         "sync-does-nothing (in the environment)",
                         "    The disk answers a sync of a file at once and does nothing, as some disks do that have a"
                                 + " cache.",
+                        "    test SimDiskTest#aLossOfPowerLeavesWhatWasSyncedAndANumberOfOtherBytes",
                         "write-quorum-short",
                         "    A write is content with one acknowledgement less than its level requires.",
                         "    test WriteRepliesTest#twoOfThreeAreAQuorumAndOnlyThenAreHintsStored");
