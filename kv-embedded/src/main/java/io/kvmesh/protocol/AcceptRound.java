@@ -284,8 +284,13 @@ final class AcceptRound {
 
     /** Whether no replica has stored the cell or its table, and none will. Then no write-back can exist either. */
     boolean isNowhere() {
+        return pending == 0 && isNowhereYet();
+    }
+
+    /** Whether {@link #isNowhere} will hold if the votes that are still open reject the cell. */
+    boolean isNowhereYet() {
         long tables = request.table() == null ? 0 : superseded;
-        return (accepted | tables | indeterminate | keptByFallback | pending) == 0 && !mayBeOnFallback();
+        return (accepted | tables | indeterminate | keptByFallback) == 0 && !mayBeOnFallback();
     }
 
     private boolean mayBeOnFallback() {

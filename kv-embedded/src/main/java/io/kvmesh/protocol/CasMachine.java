@@ -311,7 +311,7 @@ public final class CasMachine implements Machine {
             // A quorum has only older cells, so neither a proposal nor anything built on one is chosen.
             evaluate();
         } else if (!first.isNewerThan(Version.max(latest, table.since()))) {
-            waitOrGiveUp(morePromisesMayCome, "replicas do not remember what became of it");
+            waitOrGiveUp(morePromisesMayCome || awaitsRejections(first), "replicas do not remember what became of it");
         } else {
             AcceptRound unclear = blindWriteThatMayBeVisible(round.quorum());
             if (unclear == null) {
@@ -322,6 +322,12 @@ public final class CasMachine implements Machine {
                 waitOrGiveUp(unclear.isOpen(), "a replica failed that could tell whether a read has returned it");
             }
         }
+    }
+
+    /** Whether open votes can still show that no replica has stored a proposal, which no table needs to tell then. */
+    private boolean awaitsRejections(Version proposed) {
+        return accepts.stream()
+                .anyMatch(votes -> votes.version().equals(proposed) && votes.isOpen() && votes.isNowhereYet());
     }
 
     private @Nullable Proposal appliedProposal(Version latest) {

@@ -135,6 +135,30 @@ class RareInterleavingsTest {
     }
 
     @Test
+    void aLateRejectionTellsWhatALostTableCannot() {
+        story.member('C').optimistic = true;
+        Call append = story.begin('C', APPEND, "CA");
+        story.deliver('C', "C");
+        Message late = story.hold('C', 'B');
+        story.member('D').setClock(200);
+        Call other = story.call('D', APPEND, "AB");
+        story.replica('A').evict();
+        story.deliver('C', "A");
+        story.passMillis(30);
+        // The second prepare is that of step 9.
+        for (int round = 0; round < 2; round++) {
+            story.refuse('C', "B");
+            story.deliver('C', "AC");
+        }
+
+        assertThat(append.outcome).isEqualTo(Call.Outcome.RUNNING);
+
+        late.serveAndAnswer();
+        assertThat(story.finish(append, "ABC").result).isEqualTo(other.letter);
+        story.check();
+    }
+
+    @Test
     void aWriteThatAFallbackMayStillKeepIsNotReportedAsNotApplied() {
         Call set = story.begin('D', SET, Level.SLOPPY, "ABC");
         story.refuse('D', "AB");
