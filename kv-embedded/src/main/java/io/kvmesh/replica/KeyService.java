@@ -1,5 +1,6 @@
 package io.kvmesh.replica;
 
+import io.kvmesh.api.CorruptDataException;
 import io.kvmesh.api.KvException;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.HybridClock;
@@ -60,7 +61,7 @@ public final class KeyService {
     public void serve(KeyRequest request, boolean withTable, DiskAccess disk, Responder responder) {
         if (request.request() instanceof Request.Accept accept) {
             if (accept.base() == null) {
-                replica.accept(request, responder);
+                accept(request, disk, responder);
             } else {
                 serve(request.with(accept.prepare()), false, disk, new OptimisticAccept(replica, request, responder));
             }
@@ -77,6 +78,33 @@ public final class KeyService {
             }
         } catch (KvException e) {
             responder.onFailed(e);
+        }
+    }
+
+    /** A write of a map whose rules read the present cell is moved off the calling thread as a read is. */
+    private void accept(KeyRequest request, DiskAccess disk, Responder responder) {
+        boolean mayRead = disk == DiskAccess.ALLOWED || (disk == DiskAccess.IF_QUICK && quickReads >= QUICK_READS);
+        boolean isMoved;
+        try {
+            isMoved = !mayRead
+                    && readsDiskToWrite(request.key().map(), request.key().key());
+        } catch (KvException e) {
+            responder.onFailed(e);
+            return;
+        }
+        if (!isMoved) {
+            replica.accept(request, responder);
+        } else if (!scheduler.offer(Lane.READ, () -> replica.accept(request, responder))) {
+            responder.onOverloaded();
+        }
+    }
+
+    private boolean readsDiskToWrite(MapId map, Key key) {
+        try {
+            return engine.rules(map).needsPresent() && StorageEngine.needsDisk(engine.readVersionResident(map, key));
+        } catch (CorruptDataException lostTable) {
+            // The write goes by the tables that can be read.
+            return true;
         }
     }
 

@@ -1,6 +1,7 @@
 package io.kvmesh.storage;
 
 import io.kvmesh.api.Compaction;
+import io.kvmesh.api.CorruptDataException;
 import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
@@ -41,6 +42,7 @@ final class MapStore {
     private volatile MapView view;
     private volatile Compaction policy;
     private volatile TableOptions tableOptions;
+    private volatile StoreRules rules = StoreRules.NONE;
 
     MapStore(
             MapDescriptor descriptor,
@@ -69,6 +71,15 @@ final class MapStore {
 
     DeadSpans deadSpans() {
         return deadSpans;
+    }
+
+    StoreRules rules() {
+        return rules;
+    }
+
+    /** The caller holds the append lock. */
+    void rules(StoreRules changed) {
+        rules = changed;
     }
 
     Compaction policy() {
@@ -111,6 +122,22 @@ final class MapStore {
     Cell read(Key key, boolean residentOnly) {
         Newest newest = find(key, true, residentOnly);
         return newest.needsDisk ? StorageEngine.NEEDS_DISK : newest.cell;
+    }
+
+    /** As {@link #read}, but a lost table is left out, so that the writes which repair it can pass a rule. */
+    @Nullable
+    Cell readDespiteLosses(Key key) {
+        try {
+            return read(key, false);
+        } catch (CorruptDataException e) {
+            if (view.lost().isEmpty()) {
+                throw e;
+            }
+            Key next = Key.ofStorageBytes(Arrays.copyOf(key.bytes(), key.length() + 1));
+            try (CellCursor cursor = scanDespiteLosses(key, next, Long.MIN_VALUE)) {
+                return cleared.newest(key, cursor.next() ? cursor.cell() : null);
+            }
+        }
     }
 
     /** The version of the cell that {@link #read} returns. Copies no value. */

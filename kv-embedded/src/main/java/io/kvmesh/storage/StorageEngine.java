@@ -54,7 +54,7 @@ import org.slf4j.LoggerFactory;
  *
  * When flushing or merging falls behind, {@link WriteThrottle} holds acknowledgements back.
  *
- * <p>Locks are taken in this order: flush, merge, choice of merges, manifest, log sync, append, log preparation.
+ * <p>Locks are taken in this order: key, flush, merge, choice of merges, manifest, log sync, append, log preparation.
  */
 public final class StorageEngine implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(StorageEngine.class);
@@ -354,6 +354,12 @@ public final class StorageEngine implements AutoCloseable {
     /** To be called before anybody writes. */
     public void watchWrites(WriteWatch watch) {
         writes.watch = watch;
+    }
+
+    /** The rules of a map that exists. */
+    public MapRules rules(MapId map) {
+        ensureOpen();
+        return new MapRules(require(map), appendLock);
     }
 
     /** Appends to the log and applies to the memtable; the map must exist. */

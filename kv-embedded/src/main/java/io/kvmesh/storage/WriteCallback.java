@@ -22,6 +22,11 @@ public interface WriteCallback {
         return false;
     }
 
+    /** Whether the cell was first written elsewhere and at another time, as a hint is. Batches are always copies. */
+    default boolean isCopy() {
+        return false;
+    }
+
     /** Whether the writing thread has nothing to do but wait for this write, so that it may sync the log itself. */
     default boolean isAwaited() {
         return false;

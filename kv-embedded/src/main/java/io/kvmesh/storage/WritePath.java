@@ -4,6 +4,7 @@ import io.kvmesh.api.CorruptDataException;
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.OverloadedException;
 import io.kvmesh.model.Cell;
+import io.kvmesh.model.Key;
 import io.kvmesh.model.Mutation;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.Version;
@@ -13,7 +14,11 @@ import io.kvmesh.storage.log.LogFrame;
 import io.kvmesh.storage.log.LogPosition;
 import io.kvmesh.storage.memtable.Memtable;
 import java.io.IOException;
+import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 
@@ -22,6 +27,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <ol>
  *   <li>It is refused while the disk is broken or too much is waiting, before it changes anything.
+ *   <li>If its map has {@link StoreRule rules}, it takes the lock of its key, and they see the cell before and after.
  *   <li>Its frame is encoded in the caller's thread.
  *   <li>Under the append lock the memtable gets the memory that it needs. Then the frame is copied into the log, and
  *       its records are merged into the map's memtable. Full memtables are set aside.
@@ -113,32 +119,69 @@ final class WritePath {
             callback.onFailed(refusal);
             return true;
         }
-        LogFrame frame = new LogFrame(node, buffers.get()).encode(mutation.map(), mutation.key(), mutation.cell());
-        keepArrayOf(frame);
         Applied applied;
-        appendLock.lock();
-        try {
-            ensureOpen.run();
-            // Before the gate, which takes note of what it admits.
-            Applied refused =
-                    map.cleared().isDropped() ? new Applied(DroppedMaps.refusal(map.descriptor()), null) : refuseNow();
-            if (refused == null && gate != null && !gate.admits(mutation)) {
-                return false;
-            }
-            applied = refused != null ? refused : applyWatched(map, frame, mutation);
-        } finally {
-            appendLock.unlock();
-            flushIfDue();
-        }
+        do {
+            StoreRules rules = map.rules();
+            applied = rules.isEmpty()
+                    ? store(map, rules, mutation, gate)
+                    : storeByRules(map, rules, mutation, gate, callback);
+        } while (applied.result() == Result.RULES_CHANGED);
         if (!isTaken(applied, callback)) {
-            return true;
+            return applied.result() != Result.NOT_ADMITTED;
         }
         if (isNewest) {
             throttle.pass(sizeBytes(mutation), () -> syncer.appended(callback, null));
         } else {
-            acknowledge(map, mutation, applied, callback);
+            acknowledge(map, Objects.requireNonNullElse(applied.replacement(), mutation), applied, callback);
         }
         return true;
+    }
+
+    private Applied storeByRules(
+            MapStore map, StoreRules rules, Mutation mutation, @Nullable WriteGate gate, WriteCallback callback) {
+        Key key = mutation.key();
+        ReentrantLock lock = Objects.requireNonNull(rules.lockOf(key));
+        lock.lock();
+        try {
+            Cell present;
+            Mutation ruled;
+            try {
+                present = rules.needsPresent() ? map.readDespiteLosses(key) : null;
+                ruled = new Mutation(mutation.map(), key, rules.before(key, present, mutation.cell()));
+            } catch (KvException e) {
+                return Applied.failed(e);
+            }
+            Applied applied = store(map, rules, ruled, gate);
+            if (applied.result() != Result.STORED) {
+                return applied;
+            }
+            if (applied.present() == null) {
+                rules.after(key, present, ruled.cell(), callback.isCopy());
+            }
+            return new Applied(Result.STORED, null, applied.present(), ruled);
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    private Applied store(MapStore map, StoreRules rules, Mutation mutation, @Nullable WriteGate gate) {
+        LogFrame frame = new LogFrame(node, buffers.get()).encode(mutation.map(), mutation.key(), mutation.cell());
+        keepArrayOf(frame);
+        appendLock.lock();
+        try {
+            ensureOpen.run();
+            // Before the gate, which takes note of what it admits.
+            Applied refused = map.cleared().isDropped()
+                    ? Applied.failed(DroppedMaps.refusal(map.descriptor()))
+                    : refuseNow(map, rules);
+            if (refused != null) {
+                return refused;
+            }
+            return gate == null || gate.admits(mutation) ? applyWatched(map, frame, mutation) : Applied.NOT_ADMITTED;
+        } finally {
+            appendLock.unlock();
+            flushIfDue();
+        }
     }
 
     /** See {@link StorageEngine#writeAllIf}. */
@@ -151,32 +194,83 @@ final class WritePath {
             callback.onFailed(refusal);
             return true;
         }
-        long bytes = 0;
-        for (int i = 0; i < batch.size(); i++) {
-            bytes += sizeBytes(batch.get(i));
+        Applied applied;
+        do {
+            StoreRules rules = map.rules();
+            applied = rules.isEmpty() ? storeAll(map, rules, batch, gate) : storeAllByRules(map, rules, batch, gate);
+        } while (applied.result() == Result.RULES_CHANGED);
+        if (isTaken(applied, callback)) {
+            throttle.pass(sizeBytes(batch), () -> syncer.appended(callback, null));
         }
+        return applied.result() != Result.NOT_ADMITTED;
+    }
+
+    /** Holds the locks of all keys at once, since the gate admits all records of a batch or none. */
+    private Applied storeAllByRules(MapStore map, StoreRules rules, List<Mutation> batch, WriteGate gate) {
+        List<ReentrantLock> locks = rules.locksOf(batch);
+        locks.forEach(ReentrantLock::lock);
+        try {
+            List<@Nullable Cell> presents = new ArrayList<>(batch.size());
+            List<Mutation> ruled;
+            try {
+                ruled = beforeAll(map, rules, batch, presents);
+            } catch (KvException e) {
+                return Applied.failed(e);
+            }
+            Applied applied = storeAll(map, rules, ruled, gate);
+            for (int i = 0; applied.result() == Result.STORED && i < ruled.size(); i++) {
+                rules.after(ruled.get(i).key(), presents.get(i), ruled.get(i).cell(), true);
+            }
+            return applied;
+        } finally {
+            locks.forEach(ReentrantLock::unlock);
+        }
+    }
+
+    /** Returns what the rules make of a batch, and adds to {@code presents} the cell that each record meets. */
+    private static List<Mutation> beforeAll(
+            MapStore map, StoreRules rules, List<Mutation> batch, List<@Nullable Cell> presents) {
+        boolean needsPresent = rules.needsPresent();
+        Map<Key, Cell> earlierInBatch = new HashMap<>();
+        List<Mutation> ruled = new ArrayList<>(batch.size());
+        for (Mutation mutation : batch) {
+            Key key = mutation.key();
+            Cell present = earlierInBatch.get(key);
+            if (present == null && needsPresent) {
+                present = map.readDespiteLosses(key);
+            }
+            Cell cell = rules.before(key, present, mutation.cell());
+            if (needsPresent) {
+                earlierInBatch.put(key, present == null ? cell : Cell.newest(present, cell));
+            }
+            presents.add(present);
+            ruled.add(new Mutation(mutation.map(), key, cell));
+        }
+        return ruled;
+    }
+
+    private Applied storeAll(MapStore map, StoreRules rules, List<Mutation> batch, WriteGate gate) {
         LogFrame frame = new LogFrame(node, buffers.get()).encodeAll(batch);
         keepArrayOf(frame);
-        Applied applied;
+        long bytes = sizeBytes(batch);
         appendLock.lock();
         try {
             ensureOpen.run();
             // Copies of a dropped map are discarded, so that the repair that brings them can end.
-            Applied refused = map.cleared().isDropped() ? Applied.CLEAN : refuseNow();
-            for (int i = 0; refused == null && i < batch.size(); i++) {
+            Applied refused = map.cleared().isDropped() ? Applied.DISCARDED : refuseNow(map, rules);
+            if (refused != null) {
+                return refused;
+            }
+            for (int i = 0; i < batch.size(); i++) {
                 if (!gate.admits(batch.get(i))) {
-                    return false;
+                    return Applied.NOT_ADMITTED;
                 }
             }
-            applied = refused != null ? refused : applyAll(map, frame, batch, bytes);
+            return applyAll(map, frame, batch, bytes);
         } finally {
             appendLock.unlock();
             flushIfDue();
         }
-        if (isTaken(applied, callback)) {
-            throttle.pass(bytes, () -> syncer.appended(callback, null));
-        }
-        return true;
     }
 
     private void keepArrayOf(LogFrame frame) {
@@ -210,14 +304,34 @@ final class WritePath {
                 : null;
     }
 
+    private enum Result {
+        STORED,
+        DISCARDED,
+        FAILED,
+        NOT_ADMITTED,
+        /** The write has passed other rules than its map has now, and must begin again. */
+        RULES_CHANGED
+    }
+
     /**
      * What became of a write under the append lock.
      *
      * @param present the cell that won over the one written, if there is one
+     * @param replacement what the rules of the map have stored in place of the write, if it has rules
      */
     private record Applied(
-            @Nullable KvException failure, @Nullable Cell present) {
-        private static final Applied CLEAN = new Applied(null, null);
+            Result result,
+            @Nullable KvException failure,
+            @Nullable Cell present,
+            @Nullable Mutation replacement) {
+        private static final Applied CLEAN = new Applied(Result.STORED, null, null, null);
+        private static final Applied DISCARDED = new Applied(Result.DISCARDED, null, null, null);
+        private static final Applied NOT_ADMITTED = new Applied(Result.NOT_ADMITTED, null, null, null);
+        private static final Applied RULES_CHANGED = new Applied(Result.RULES_CHANGED, null, null, null);
+
+        static Applied failed(KvException failure) {
+            return new Applied(Result.FAILED, failure, null, null);
+        }
     }
 
     private Applied applyWatched(MapStore map, LogFrame frame, Mutation mutation) {
@@ -241,7 +355,7 @@ final class WritePath {
         Cell present = map.putPrepared(log.endPosition());
         clearings.written(mutation.map(), mutation.key(), mutation.cell());
         setAside();
-        return present == null ? Applied.CLEAN : new Applied(null, present);
+        return present == null ? Applied.CLEAN : new Applied(Result.STORED, null, present, null);
     }
 
     /** After an error, as for lack of memory, the log has all records of the batch, and the map some of them. */
@@ -281,10 +395,14 @@ final class WritePath {
     }
 
     /** Why nothing is taken; null if it is. The caller holds the append lock. */
-    private @Nullable Applied refuseNow() {
+    @SuppressWarnings("ReferenceEquality") // each change makes other rules
+    private @Nullable Applied refuseNow(MapStore map, StoreRules passed) {
+        if (map.rules() != passed) {
+            return Applied.RULES_CHANGED;
+        }
         KvException readOnly = latch.refusal();
         if (readOnly != null) {
-            return new Applied(readOnly, null);
+            return Applied.failed(readOnly);
         }
         if (!budget.isExhausted()) {
             return null;
@@ -293,7 +411,7 @@ final class WritePath {
         rotateIfPassed();
         String text = "memtables of " + budget.totalBytes() + " bytes wait to be written to disk, of which "
                 + budget.boundBytes() + " are allowed; retry later";
-        return new Applied(new OverloadedException(text), null);
+        return Applied.failed(new OverloadedException(text));
     }
 
     /** Why the frame is not in the log; null if it is. */
@@ -302,7 +420,7 @@ final class WritePath {
         try {
             logBytes = log.append(frame);
         } catch (IOException e) {
-            return new Applied(latch.close("appending to the commit log", e), null);
+            return Applied.failed(latch.close("appending to the commit log", e));
         }
         figures.written(bytes, logBytes);
         return null;
@@ -351,13 +469,13 @@ final class WritePath {
         }
     }
 
-    /** False if the write failed, which its caller is told. */
+    /** False if the gate has not admitted the write, or if it failed, which its caller is told. */
     private boolean isTaken(Applied applied, WriteCallback callback) {
         if (applied.failure() != null) {
             callback.onFailed(applied.failure());
             return false;
         }
-        return true;
+        return applied.result() != Result.NOT_ADMITTED;
     }
 
     private void acknowledge(MapStore map, Mutation mutation, Applied applied, WriteCallback callback) {
@@ -372,6 +490,14 @@ final class WritePath {
         }
         // Acknowledged after the append: the caller counts this as a durable replica.
         throttle.pass(sizeBytes(mutation), () -> syncer.appended(callback, newer));
+    }
+
+    private static long sizeBytes(List<Mutation> batch) {
+        long bytes = 0;
+        for (int i = 0; i < batch.size(); i++) {
+            bytes += sizeBytes(batch.get(i));
+        }
+        return bytes;
     }
 
     private static long sizeBytes(Mutation mutation) {
