@@ -34,6 +34,17 @@ public interface CellCursor extends AutoCloseable {
         return new Version(record.timestampMicros(), record.origin());
     }
 
+    /** The size of its key and value. */
+    default int sizeBytes() {
+        RecordView record = record();
+        return record.keyLength() + record.valueLength();
+    }
+
+    /** When its value expires; {@link Cell#NEVER} for a tombstone and for a value without an expiry. */
+    default long expiryMicros() {
+        return record().expiryMicros();
+    }
+
     /** The partition of its key. */
     default int partition() {
         return record().partition();
