@@ -33,6 +33,7 @@ public final class EndpointState {
     public static final int RING = 5;
     static final int TROUBLE = 6;
     public static final int ATTENDANCE = 7;
+    public static final int PROTOCOL = 9;
 
     public static final int TOKEN_BYTES = 16;
     public static final int TOKENS_MAX = 4_096;
@@ -41,6 +42,9 @@ public final class EndpointState {
     private static final long VERSION_OF_ADDRESS = 1;
     /** The version of the other properties that a member has from its start. */
     private static final long VERSION_AT_START = 2;
+
+    /** The newest wire protocol of the releases that do not gossip theirs. */
+    private static final int PROTOCOL_UNSTATED = 5;
 
     private final PeerId peer;
     private final long heartbeat;
@@ -51,6 +55,7 @@ public final class EndpointState {
     private final @Nullable Place place;
     private final RingNote ring;
     private final AttendanceNote attendance;
+    private final int protocol;
 
     private EndpointState(PeerId peer, long heartbeat, SortedMap<Integer, Field> fields) {
         this.peer = peer;
@@ -66,6 +71,7 @@ public final class EndpointState {
         Field attendanceField = fields.get(ATTENDANCE);
         this.attendance =
                 attendanceField == null ? AttendanceNote.NONE : AttendanceNote.decode(attendanceField.bytes());
+        this.protocol = decodeProtocol(fields);
     }
 
     private EndpointState(EndpointState known, long heartbeat) {
@@ -78,6 +84,7 @@ public final class EndpointState {
         this.place = known.place;
         this.ring = known.ring;
         this.attendance = known.attendance;
+        this.protocol = known.protocol;
     }
 
     /** The state of a member at its start. */
@@ -160,6 +167,11 @@ public final class EndpointState {
         return attendance;
     }
 
+    /** The newest wire protocol version that the member speaks; 0 if only its address is known. */
+    public int protocol() {
+        return protocol;
+    }
+
     /** What the member knows of the ring. */
     public RingNote ring() {
         return ring;
@@ -172,6 +184,14 @@ public final class EndpointState {
 
     EndpointState withHeartbeat(long newHeartbeat) {
         return new EndpointState(this, newHeartbeat);
+    }
+
+    EndpointState withProtocol(int newest) {
+        TreeMap<Integer, Field> changed = new TreeMap<>(fields);
+        byte[] bytes = new ByteWriter(Short.BYTES).putShort(newest).toBytes();
+        // Under the version of the status, so that no delta brings the status alone.
+        changed.put(PROTOCOL, new Field(VERSION_AT_START, bytes));
+        return new EndpointState(peer, heartbeat, changed);
     }
 
     boolean has(int code, byte[] bytes) {
@@ -239,6 +259,14 @@ public final class EndpointState {
             throw new MalformedBytesException("a member's address has no host");
         }
         return new PeerAddress(host, port);
+    }
+
+    private static int decodeProtocol(SortedMap<Integer, Field> fields) {
+        Field field = fields.get(PROTOCOL);
+        if (field != null) {
+            return new ByteReader(field.bytes()).readUnsignedShort();
+        }
+        return fields.containsKey(STATUS) ? PROTOCOL_UNSTATED : 0;
     }
 
     private static EndpointStatus decodeStatus(@Nullable Field field) {

@@ -10,6 +10,7 @@ import io.kvmesh.metadata.NodeStore;
 import io.kvmesh.metadata.NodeStore.KnownPeer;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.ring.RingState;
+import io.kvmesh.transport.Hello;
 import io.kvmesh.transport.PeerAddress;
 import io.kvmesh.transport.PeerId;
 import java.nio.charset.StandardCharsets;
@@ -52,7 +53,7 @@ public final class Gossip {
         /** Whether a member has a seat, or this one is in no ring that could tell. Such a member is never forgotten. */
         boolean mayHaveSeat(NodeId node);
 
-        /** The state, address or trouble of a member has changed, or the member is forgotten. */
+        /** The state, address, protocol or trouble of a member has changed, or the member is forgotten. */
         void onChanged(NodeId node);
 
         /** A member with this one's identity and a later generation is in the mesh. */
@@ -69,8 +70,9 @@ public final class Gossip {
             Listener listener) {
         this.seams = seams;
         this.listener = listener;
-        EndpointState self =
-                EndpointState.started(seams.self(), ownAddress, EndpointStatus.JOINING, place, RingNote.NONE);
+        EndpointState self = EndpointState.started(
+                        seams.self(), ownAddress, EndpointStatus.JOINING, place, RingNote.NONE)
+                .withProtocol(Hello.VERSION);
         this.roster = new Roster(seams, self, listener);
         this.told = roster.table().self();
         this.seeds = new Seeds(

@@ -147,6 +147,7 @@ public final class Roster {
         // All else that it tells of itself is not part of the view.
         if (after != null
                 && (!Objects.equals(addressBefore, after.address())
+                        || after.protocol() != (before == null ? 0 : before.protocol())
                         || !after.trouble().equals(before == null ? "" : before.trouble()))) {
             listener.onChanged(delta.peer().node());
         }

@@ -1,6 +1,7 @@
 package io.kvmesh.membership;
 
 import io.kvmesh.api.MemberState;
+import io.kvmesh.api.UnavailableException;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.ring.Attendance;
@@ -10,6 +11,7 @@ import io.kvmesh.ring.Ring;
 import io.kvmesh.ring.RingChange;
 import io.kvmesh.ring.RingMember;
 import io.kvmesh.ring.RingState;
+import io.kvmesh.transport.Hello;
 import io.kvmesh.transport.PeerAddress;
 import io.kvmesh.transport.PeerId;
 import java.util.Arrays;
@@ -298,10 +300,53 @@ public final class ClusterView {
     }
 
     /**
+     * Refuses the first use of a feature of the present wire protocol while a member is known to run an older release.
+     * Members that are down count if they have a place in the ring.
+     *
+     * @param feature what is refused, as the subject of a sentence: "a watch"
+     * @throws UnavailableException naming that member
+     */
+    public void requireNoOlderMember(String feature) {
+        for (Member member : members.values()) {
+            boolean isOlder = member.protocol() != 0 && member.protocol() < Hello.VERSION;
+            if (isOlder && (member.state() != MemberState.DEAD || isInRing(member.node()))) {
+                throw refusal(feature, member, "runs an older release: update KvMesh on that member");
+            }
+        }
+    }
+
+    /**
+     * Like {@link #requireNoOlderMember}, and also refuses while the release of a member of the ring is unknown.
+     *
+     * @throws UnavailableException naming that member
+     */
+    public void requireAllMembersCurrent(String feature) {
+        requireNoOlderMember(feature);
+        for (Member member : members.values()) {
+            if (member.protocol() == 0 && isInRing(member.node())) {
+                throw refusal(feature, member, "has not reported its release yet: start that member");
+            }
+        }
+    }
+
+    private boolean isInRing(NodeId node) {
+        RingState state = rings.state();
+        return state == null ? ring().contains(node) : state.seats().containsKey(node);
+    }
+
+    private static UnavailableException refusal(String feature, Member member, String fault) {
+        String where = member.address().equals(NOWHERE) ? "" : " at " + member.address();
+        return new UnavailableException(feature + " needs protocol version " + Hello.VERSION
+                + " on all members, and member " + member.node() + where + " " + fault
+                + ", or remove it from the ring");
+    }
+
+    /**
      * One member.
      *
      * @param stateSinceMicros wall time of the last change of its state
      * @param trouble what keeps another member from doing its part, as it says itself; empty if nothing does
+     * @param protocol the newest wire protocol version that it spoke when it was last heard of; 0 if that is not known
      */
     public record Member(
             NodeId node,
@@ -309,9 +354,10 @@ public final class ClusterView {
             PeerAddress address,
             MemberState state,
             long stateSinceMicros,
-            String trouble) {
+            String trouble,
+            int protocol) {
         public Member(NodeId node, long generation, PeerAddress address, MemberState state, long stateSinceMicros) {
-            this(node, generation, address, state, stateSinceMicros, "");
+            this(node, generation, address, state, stateSinceMicros, "", Hello.VERSION);
         }
     }
 

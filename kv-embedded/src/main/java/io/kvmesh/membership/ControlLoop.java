@@ -33,6 +33,7 @@ final class ControlLoop {
 
     private final MembershipSeams seams;
     private final Consumer<ClusterView> publish;
+    private final MemberProtocols protocols;
     private final ViewBuilder views;
     private final Gossip gossip;
     private final RingAgreement ring;
@@ -62,7 +63,8 @@ final class ControlLoop {
         this.streamed = streamed;
         this.publish = publish;
         this.stopped = stopped;
-        this.views = new ViewBuilder(seams);
+        this.protocols = new MemberProtocols(records);
+        this.views = new ViewBuilder(seams, protocols);
         this.gossip = new Gossip(seams.ofGossip(), ownAddress, place, seedAddresses, records::saveDepartures, views);
         this.ring = new RingAgreement(seams, gossip.roster(), views, records, vote, gossip.seeds());
         long intervalNanos = seams.config().gossipIntervalNanos();
@@ -73,6 +75,7 @@ final class ControlLoop {
     }
 
     void start(List<KnownPeer> rememberedPeers, SavedRing saved, @Nullable NodeStore store) {
+        protocols.restore(saved.protocols());
         ring.store().resume(saved);
         gossip.tellTrouble(seams.listener().trouble());
         gossip.start(rememberedPeers, saved.departures(), store);
@@ -164,6 +167,7 @@ final class ControlLoop {
         }
         catchUp();
         gossip.round();
+        protocols.flush();
         views.catchUp(gossip.roster());
         ring.store().catchUp(streamed.get());
         ring.round();

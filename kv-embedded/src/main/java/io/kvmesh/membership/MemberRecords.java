@@ -13,6 +13,8 @@ import io.kvmesh.transport.PeerId;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
+import java.util.SortedMap;
+import java.util.TreeMap;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -28,6 +30,7 @@ final class MemberRecords {
     static final String MERGING = "ring-merging";
     static final String DEPARTED = "ring-departed";
     static final String ALONE = "ring-alone";
+    static final String PROTOCOLS = "member-protocols";
 
     /** By their stored codes. */
     private static final List<Solitude.Kind> KINDS =
@@ -46,7 +49,7 @@ final class MemberRecords {
     SavedRing load() {
         byte[] merging = read(MERGING);
         boolean isMerging = merging != null && merging.length == 1 && merging[0] == 1;
-        return new SavedRing(ring(), vote(), dissolved(), isMerging, departures(), solitude());
+        return new SavedRing(ring(), vote(), dissolved(), isMerging, departures(), solitude(), protocols());
     }
 
     private @Nullable RingState ring() {
@@ -150,6 +153,23 @@ final class MemberRecords {
         write(ALONE, RingCodec.finish(writer.putLong(solitude.sinceMicros())));
     }
 
+    private SortedMap<NodeId, Integer> protocols() {
+        return read(PROTOCOLS, "the list of protocol versions", new TreeMap<>(), body -> {
+            SortedMap<NodeId, Integer> versions = new TreeMap<>();
+            for (int left = body.readCount(Long.BYTES + Short.BYTES); left > 0; left--) {
+                versions.put(new NodeId(body.readLong()), body.readUnsignedShort());
+            }
+            return versions;
+        });
+    }
+
+    /** @throws NodeStoreException if it cannot be saved */
+    void saveProtocols(SortedMap<NodeId, Integer> versions) {
+        ByteWriter writer = RingCodec.newPayload(64).putInt(versions.size());
+        versions.forEach((node, version) -> writer.putLong(node.value()).putShort(version));
+        write(PROTOCOLS, RingCodec.finish(writer));
+    }
+
     private byte @Nullable [] read(String name) {
         return store == null ? null : store.record(name).orElse(null);
     }
@@ -176,6 +196,7 @@ final class MemberRecords {
      * @param dissolved the last states of rings that gave way to others
      * @param merging whether this member may still have something that it brought from another ring
      * @param departures members that were dead and without a seat, or forgotten
+     * @param protocols the wire protocol version of each other member
      */
     record SavedRing(
             @Nullable RingState state,
@@ -183,5 +204,6 @@ final class MemberRecords {
             List<RingState> dissolved,
             boolean merging,
             List<Departures.Departure> departures,
-            Solitude solitude) {}
+            Solitude solitude,
+            SortedMap<NodeId, Integer> protocols) {}
 }

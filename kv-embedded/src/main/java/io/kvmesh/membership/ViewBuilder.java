@@ -19,6 +19,7 @@ import org.jspecify.annotations.Nullable;
 /** Makes the next {@link ClusterView} of the agreed ring and of what gossip knows. Confined to the control lane. */
 final class ViewBuilder implements Gossip.Listener {
     private final MembershipSeams seams;
+    private final MemberProtocols protocols;
     private final long startedMicros;
     /** The members as the last view showed them, and those that the next one may show otherwise. */
     private final TreeMap<NodeId, ClusterView.Member> shown = new TreeMap<>();
@@ -30,8 +31,9 @@ final class ViewBuilder implements Gossip.Listener {
     private Solitude solitude = Solitude.NONE;
     private String absence = "";
 
-    ViewBuilder(MembershipSeams seams) {
+    ViewBuilder(MembershipSeams seams, MemberProtocols protocols) {
         this.seams = seams;
+        this.protocols = protocols;
         this.startedMicros = seams.clock().wallMicros();
         this.rings = RingViews.none(seams.partitioner(), seams.replication());
         onChanged(seams.self().node());
@@ -102,6 +104,7 @@ final class ViewBuilder implements Gossip.Listener {
             ClusterView.Member member = member(roster, node);
             if (member == null) {
                 shown.remove(node);
+                protocols.forget(node);
             } else {
                 shown.put(node, member);
             }
@@ -128,15 +131,35 @@ final class ViewBuilder implements Gossip.Listener {
             RingState ring = rings.state();
             // Nobody told of those who were dead before this member came.
             return ring != null && ring.seats().containsKey(node)
-                    ? new ClusterView.Member(node, 0, ClusterView.NOWHERE, MemberState.DEAD, startedMicros)
+                    ? new ClusterView.Member(
+                            node, 0, ClusterView.NOWHERE, MemberState.DEAD, startedMicros, "", protocols.of(node))
                     : null;
         }
         OptionalLong sinceMicros = roster.stateSinceMicros(node);
         long generation = state.peer().generation();
+        int protocol = protocolOf(state);
         return sinceMicros.isEmpty()
-                ? new ClusterView.Member(node, generation, address, MemberState.ALIVE, startedMicros)
+                ? new ClusterView.Member(node, generation, address, MemberState.ALIVE, startedMicros, "", protocol)
                 : new ClusterView.Member(
-                        node, generation, address, roster.state(node), sinceMicros.getAsLong(), state.trouble());
+                        node,
+                        generation,
+                        address,
+                        roster.state(node),
+                        sinceMicros.getAsLong(),
+                        state.trouble(),
+                        protocol);
+    }
+
+    private int protocolOf(EndpointState state) {
+        NodeId node = state.peer().node();
+        if (node.equals(seams.self().node())) {
+            return state.protocol();
+        }
+        // A session is agreed before the first gossip of a member arrives.
+        protocols.learn(
+                node,
+                state.protocol() != 0 ? state.protocol() : seams.messenger().versionWith(node));
+        return protocols.of(node);
     }
 
     @Override

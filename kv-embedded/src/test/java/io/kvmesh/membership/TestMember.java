@@ -64,6 +64,8 @@ final class TestMember implements Messenger, PeerSessions, Clock, Scheduler, Mem
     boolean storeIsFailing;
     boolean alive = true;
     boolean leaving;
+    /** False for a member of a release before protocol 6. */
+    boolean gossipsProtocol = true;
     /** How far its wall clock is off. */
     long clockOffsetMicros;
 
@@ -167,13 +169,27 @@ final class TestMember implements Messenger, PeerSessions, Clock, Scheduler, Mem
         if (generation == null) {
             return;
         }
-        if (verb == Verb.GOSSIP_DELTA_BACK || verb == Verb.GOSSIP_DELTA) {
+        boolean isDelta = verb == Verb.GOSSIP_DELTA_BACK || verb == Verb.GOSSIP_DELTA;
+        if (isDelta) {
             checkKnowledge(GossipCodec.decodeDelta(new ByteReader(payload)));
         }
         sentBytes += payload.length;
         sentMessages++;
-        byte[] copy = payload.clone();
+        byte[] copy = isDelta && !gossipsProtocol ? withoutOwnProtocol(payload) : payload.clone();
         mesh.deliver(this, TestMesh.index(to), verb, target -> target.receive(generation, id, verb, copy));
+    }
+
+    private byte[] withoutOwnProtocol(byte[] payload) {
+        Delta delta = GossipCodec.decodeDelta(new ByteReader(payload));
+        List<StateDelta> states = new ArrayList<>();
+        for (StateDelta state : delta.states()) {
+            TreeMap<Integer, Field> fields = new TreeMap<>(state.fields());
+            if (state.peer().equals(id)) {
+                fields.remove(EndpointState.PROTOCOL);
+            }
+            states.add(new StateDelta(state.peer(), state.since(), state.heartbeat(), fields));
+        }
+        return GossipCodec.encode(new Delta(states, delta.requests()));
     }
 
     /** Who says that it knows a state of the ring refuses whoever goes by the one before. */

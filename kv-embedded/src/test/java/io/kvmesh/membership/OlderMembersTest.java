@@ -1,0 +1,81 @@
+package io.kvmesh.membership;
+
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.kvmesh.api.UnavailableException;
+import io.kvmesh.metadata.NodeStore;
+import io.kvmesh.metadata.sqlite.SqliteNodeStore;
+import io.kvmesh.transport.Hello;
+import java.nio.file.Path;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** New features are refused while a member runs an older release. */
+class OlderMembersTest {
+    private final TestMesh mesh = new TestMesh(1);
+
+    @Test
+    void anOlderMemberIsNamedUntilItIsUpdatedAlsoWhileItIsDown() {
+        mesh.startAll(3);
+        mesh.member(2).gossipsProtocol = false;
+        mesh.runSeconds(10);
+        assertRefused(() -> view().requireNoOlderMember("a watch"), "runs an older release");
+
+        mesh.member(2).kill();
+        mesh.runSeconds(20);
+        assertRefused(() -> view().requireAllMembersCurrent("a watch"), "runs an older release");
+
+        mesh.restart(2, null, 0);
+        mesh.runSeconds(5);
+        view().requireAllMembersCurrent("a watch");
+    }
+
+    @Test
+    void anOlderMemberThatWasRemovedNoLongerCounts() {
+        mesh.startAll(3);
+        mesh.member(2).gossipsProtocol = false;
+        mesh.runSeconds(10);
+        mesh.member(2).kill();
+        mesh.runSeconds(20);
+
+        mesh.member(0).membership.remove(TestMesh.id(2));
+        mesh.runSeconds(10);
+
+        view().requireAllMembersCurrent("a watch");
+    }
+
+    @Test
+    void aRestartedMemberRemembersTheReleasesOfThoseThatAreDown(@TempDir Path directory) {
+        try (NodeStore store = SqliteNodeStore.open(directory)) {
+            mesh.create(0, 1).start(TestMesh.addresses(1), store);
+            mesh.start(1, 0);
+            mesh.start(2, 0);
+            mesh.runSeconds(10);
+            mesh.running().forEach(TestMember::kill);
+
+            mesh.restart(0, store);
+            mesh.runSeconds(1);
+            view().requireAllMembersCurrent("a watch");
+
+            // Member 1 has lost its records, and member 0 has only the address of member 2 to tell.
+            mesh.restart(1, null, 0);
+            mesh.runSeconds(10);
+            ClusterView uninformed = mesh.member(1).membership.view();
+            uninformed.requireNoOlderMember("a watch");
+            assertRefused(() -> uninformed.requireAllMembersCurrent("a watch"), "has not reported its release");
+        }
+    }
+
+    private ClusterView view() {
+        return mesh.member(0).membership.view();
+    }
+
+    private static void assertRefused(Runnable use, String reason) {
+        assertThatThrownBy(use::run)
+                .isInstanceOf(UnavailableException.class)
+                .hasMessageContainingAll(
+                        "a watch needs protocol version " + Hello.VERSION,
+                        "member " + TestMesh.id(2) + " at " + TestMesh.address(2),
+                        reason);
+    }
+}
