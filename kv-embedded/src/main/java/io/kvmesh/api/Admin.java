@@ -43,6 +43,25 @@ public interface Admin {
     Watch watchHealth(Consumer<Health> listener);
 
     /**
+     * Reports the members that join, leave, fail and return. The first events are {@code JOINED} for each present
+     * member of the ring, this one included, and {@code FAILED} for those that are down.
+     *
+     * <p>Events arrive one at a time, in the order in which this member saw the changes, on a thread that is there for
+     * the application's code; exceptions of the listener are logged. For each member {@code FAILED} and
+     * {@code RETURNED} alternate between {@code JOINED} and {@code LEFT}, and a restart gives both. A listener that
+     * falls 128 events behind misses changes that were undone meanwhile, but never the last state of a member.
+     *
+     * <p>Failures are this member's opinion: on each side of a network partition the other side has failed. So these
+     * events cannot elect a leader; use a {@link KvLock}.
+     *
+     * @throws OverloadedException if 64 such watches are open
+     * @throws StoreClosedException if the store is closed
+     */
+    default Watch watchMembers(Consumer<MemberEvent> listener) {
+        throw new UnsupportedOperationException("this store does not report its members");
+    }
+
+    /**
      * Whether this member may be closed without a key becoming unavailable at QUORUM: all ring members are alive,
      * count and reach each other, none joins, leaves or is being closed, and the others can go on without this one.
      * They can if they are a quorum of each key by themselves, which takes three copies, or if the ring is two members

@@ -63,6 +63,7 @@ public final class Membership implements PeerSessions.Listener {
     private volatile RingEpoch streamed = RingEpoch.NONE;
 
     private volatile int expectedMembers;
+    private volatile Runnable afterView = () -> {};
 
     // Only on the control lane:
     private final List<Runnable> beforeStart = new ArrayList<>();
@@ -219,6 +220,11 @@ public final class Membership implements PeerSessions.Listener {
         return view;
     }
 
+    /** Sets the one action that runs on the control lane after each new {@link #view()}. It must not block. */
+    public void afterEachView(Runnable action) {
+        afterView = action;
+    }
+
     public Convergence convergence() {
         return convergence;
     }
@@ -281,6 +287,7 @@ public final class Membership implements PeerSessions.Listener {
         seams.listener().beforeView(changed);
         view = changed;
         seams.listener().onViewChanged(changed);
+        afterView.run();
     }
 
     /** Decodes on the transport's thread, so that the lane sees only what is well formed. */

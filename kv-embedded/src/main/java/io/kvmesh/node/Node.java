@@ -145,7 +145,7 @@ public final class Node implements AutoCloseable {
                 mesh,
                 maps,
                 health,
-                new RingAdmin(view, mesh, maps, closed::get),
+                new RingAdmin(view, mesh, maps, environment.scheduler(), closed::get),
                 new NodeCopies(environment, engine::copies, () -> knownMembers(config)),
                 this::metrics);
         MemberMetrics measured = new MemberMetrics(admin, view, mesh, coordinator, meters, clock);

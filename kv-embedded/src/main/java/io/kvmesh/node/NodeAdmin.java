@@ -7,6 +7,7 @@ import io.kvmesh.api.Health;
 import io.kvmesh.api.HintsInfo;
 import io.kvmesh.api.HotKey;
 import io.kvmesh.api.KeyInfo;
+import io.kvmesh.api.MemberEvent;
 import io.kvmesh.api.MemberInfo;
 import io.kvmesh.api.Metric;
 import io.kvmesh.api.RepairInfo;
@@ -124,6 +125,11 @@ final class NodeAdmin implements Admin {
     @Override
     public Watch watchHealth(Consumer<Health> listener) {
         return health.watch(Objects.requireNonNull(listener, "listener"));
+    }
+
+    @Override
+    public Watch watchMembers(Consumer<MemberEvent> listener) {
+        return ring.watchMembers(listener);
     }
 
     @Override

@@ -1,5 +1,6 @@
 package io.kvmesh.node;
 
+import io.kvmesh.api.MemberEvent;
 import io.kvmesh.api.MemberInfo;
 import io.kvmesh.api.MemberStanding;
 import io.kvmesh.api.RingInfo;
@@ -7,12 +8,14 @@ import io.kvmesh.api.RingInfo.PartitionInfo;
 import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.api.StoreException;
 import io.kvmesh.api.StreamInfo;
+import io.kvmesh.api.Watch;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.ring.Ring;
 import io.kvmesh.ring.RingChange;
 import io.kvmesh.ring.RingMember;
 import io.kvmesh.ring.RingState;
+import io.kvmesh.runtime.Scheduler;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -20,6 +23,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -31,33 +35,52 @@ final class RingAdmin {
     private final @Nullable Mesh mesh;
     private final MapRegistry maps;
     private final BooleanSupplier closed;
+    private final MemberWatches watches;
 
     /** @param mesh null in a store that is alone */
-    RingAdmin(Supplier<ClusterView> view, @Nullable Mesh mesh, MapRegistry maps, BooleanSupplier closed) {
+    RingAdmin(
+            Supplier<ClusterView> view,
+            @Nullable Mesh mesh,
+            MapRegistry maps,
+            Scheduler scheduler,
+            BooleanSupplier closed) {
         this.view = view;
         this.mesh = mesh;
         this.maps = maps;
         this.closed = closed;
+        this.watches = new MemberWatches(view, this::describe, scheduler, closed);
+        if (mesh != null) {
+            mesh.membership().afterEachView(watches::onView);
+        }
     }
 
     List<MemberInfo> members() {
         ClusterView current = view.get();
         List<MemberInfo> members = new ArrayList<>();
-        for (ClusterView.Member member : current.members().values()) {
-            RingMember place = place(current, member.node());
-            members.add(new MemberInfo(
-                    member.node().toString(),
-                    member.address().toString(),
-                    member.state(),
-                    standing(current, member.node()),
-                    place == null ? "" : place.dataCenter(),
-                    place == null ? "" : place.rack(),
-                    member.stateSinceMicros() / MICROS_PER_MILLI,
-                    current.ring().tokensOf(member.node()).size(),
-                    current.ring().ownership(member.node()),
-                    member.node().equals(current.self())));
-        }
+        current.members().values().forEach(member -> members.add(describe(current, member)));
         return members;
+    }
+
+    Watch watchMembers(Consumer<MemberEvent> listener) {
+        if (closed.getAsBoolean()) {
+            throw new StoreClosedException("the store is closed");
+        }
+        return watches.add(Objects.requireNonNull(listener, "listener"));
+    }
+
+    private MemberInfo describe(ClusterView current, ClusterView.Member member) {
+        RingMember place = place(current, member.node());
+        return new MemberInfo(
+                member.node().toString(),
+                member.address().toString(),
+                member.state(),
+                standing(current, member.node()),
+                place == null ? "" : place.dataCenter(),
+                place == null ? "" : place.rack(),
+                member.stateSinceMicros() / MICROS_PER_MILLI,
+                current.ring().tokensOf(member.node()).size(),
+                current.ring().ownership(member.node()),
+                member.node().equals(current.self()));
     }
 
     private static @Nullable RingMember place(ClusterView current, NodeId node) {
