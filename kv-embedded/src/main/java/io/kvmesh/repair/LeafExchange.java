@@ -262,7 +262,9 @@ final class LeafExchange {
                 int leaf = MerkleTree.leafOf(Murmur3.hash128(key.bytes()), levels);
                 leaves.forEach((peer, differing) -> {
                     // What was fetched is new to a replica that had the same as this one, too.
-                    if (fetched.contains(key) || (own.containsKey(key) && differing.get(leaf))) {
+                    // An old tombstone is not listed here, and must still replace an older value of a replica.
+                    boolean mayBeat = own.containsKey(key) || (!mode.takes() && listedBy(peer, key) != null);
+                    if (fetched.contains(key) || (mayBeat && differing.get(leaf))) {
                         targets.computeIfAbsent(peer, absent -> new ArrayList<>())
                                 .add(key);
                     }

@@ -258,6 +258,25 @@ class PartitionRepairTest {
     }
 
     @Test
+    void aHandOverBringsAnOldDeletionToReplicasThatStillHaveTheValue() throws IOException {
+        try (RepairMesh mesh = mesh()) {
+            for (int i = 0; i < 3; i++) {
+                mesh.member(i).write(PARIS, RepairMesh.cell("deleted on one member", 10));
+            }
+            Cell deletion = Cell.tombstone(RepairMesh.cell("", mesh.nowMicros()).version());
+            mesh.member(3).write(PARIS, deletion);
+            mesh.pass(2 * RepairMesh.GC_GRACE_MICROS);
+            assertThat(mesh.repair(mesh.member(0), PARTITION).complete()).isTrue();
+
+            assertThat(mesh.handOver(mesh.member(3), PARTITION).failure()).isNull();
+
+            for (int i = 0; i < 3; i++) {
+                assertThat(mesh.member(i).read(PARIS)).isEqualTo(deletion);
+            }
+        }
+    }
+
+    @Test
     void aHandOverDoesNotBringBackWhatReplicasHaveForgotten() throws IOException {
         try (RepairMesh mesh = mesh()) {
             long oldMicros = mesh.nowMicros();
