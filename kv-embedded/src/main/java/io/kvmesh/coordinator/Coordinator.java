@@ -415,7 +415,9 @@ public final class Coordinator implements Settler {
 
     /** The cell that this member itself stores, whatever others have; null if it has none. May read the disk. */
     public @Nullable Cell stored(MapDescriptor map, Key key) {
-        return context.engine().read(map.id(), key);
+        Cell cell = context.engine().read(map.id(), key);
+        context.engine().unsynced().sync(map.id(), key);
+        return cell;
     }
 
     /** Whether there is no other member, and never will be one while the store is open. */
@@ -587,7 +589,9 @@ public final class Coordinator implements Settler {
      */
     public @Nullable Cell[] readAll(MapDescriptor map, List<Key> keys, ConsistencyLevel level) {
         if (context.isAlone()) {
-            return context.engine().readAll(map.id(), keys);
+            @Nullable Cell[] cells = context.engine().readAll(map.id(), keys);
+            keys.forEach(key -> context.engine().unsynced().sync(map.id(), key));
+            return cells;
         }
         return context.slots()
                 .<@Nullable Cell[]>inTurn(

@@ -121,6 +121,7 @@ final class LocalCas<R> extends UpdateOperation<R> implements WriteCallback {
                 next = compute(seen.cell());
             }
             if (!next.writes()) {
+                engine.unsynced().sync(key.map(), key.key());
                 finish(next, null);
                 return;
             }

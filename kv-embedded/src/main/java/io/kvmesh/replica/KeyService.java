@@ -130,12 +130,12 @@ public final class KeyService {
         Key key = request.key().key();
         if (request.request() instanceof Request.Read read && !read.withValue()) {
             Version version = mayBlock ? engine.readVersion(map, key) : engine.readVersionResident(map, key);
-            return StorageEngine.needsDisk(version)
+            return StorageEngine.needsDisk(version) || !replica.ensureSynced(request.key(), mayBlock)
                     ? null
                     : new KeyReply(new Reply.Value(version == null ? Version.NONE : version, null, null), lease, null);
         }
         Cell cell = mayBlock ? engine.read(map, key) : engine.readResident(map, key);
-        if (StorageEngine.needsDisk(cell)) {
+        if (StorageEngine.needsDisk(cell) || !replica.ensureSynced(request.key(), mayBlock)) {
             return null;
         }
         boolean hasTable = withTable && cell != null && !cell.version().isPlain();

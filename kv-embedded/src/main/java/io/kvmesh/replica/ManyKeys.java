@@ -127,6 +127,7 @@ public final class ManyKeys implements BulkRead<List<ManyKeys.Found>> {
                 Version version = engine.readVersion(map, each.key());
                 found.add(version == null ? NOTHING : new Found(version, null, true));
             }
+            engine.unsynced().sync(map, each.key());
         }
         return found;
     }

@@ -380,7 +380,7 @@ public final class Replica {
     Reply prepare(KeyOfMap key, Request.Prepare prepare, boolean isFarAhead, boolean mayBlock) {
         while (true) {
             SeenCell seen = mayBlock ? engine.see(key.map(), key.key()) : engine.seeResident(key.map(), key.key());
-            if (seen == null) {
+            if (seen == null || !ensureSynced(key, mayBlock)) {
                 return null;
             }
             long nowNanos = clock.monotonicNanos();
@@ -391,6 +391,14 @@ public final class Replica {
                 return reply;
             }
         }
+    }
+
+    /** Syncs the cell that was just read, if the durability asks for it. False if that would have had to block. */
+    boolean ensureSynced(KeyOfMap key, boolean mayBlock) {
+        if (mayBlock) {
+            engine.unsynced().sync(key.map(), key.key());
+        }
+        return mayBlock || !engine.unsynced().contains(key.map(), key.key());
     }
 
     /** The bound that a restart needs, once this replica answers no more requests. Syncs the log. */

@@ -356,6 +356,11 @@ public final class StorageEngine implements AutoCloseable {
         writes.watch = watch;
     }
 
+    /** To be asked after a read, before its result goes to a caller or another member. */
+    public UnsyncedWrites unsynced() {
+        return writes.unsynced;
+    }
+
     /** The rules of a map that exists. */
     public MapRules rules(MapId map) {
         ensureOpen();

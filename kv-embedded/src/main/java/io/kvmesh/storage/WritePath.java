@@ -53,6 +53,7 @@ final class WritePath {
     private final ReentrantLock appendLock;
     private final Runnable ensureOpen;
     private final NodeId node;
+    final UnsyncedWrites unsynced;
     /**
      * Arrays, since a thread keeps its value after the store is closed, and our objects would pin the class loader.
      * Each grows with its thread's frames: an application may start a thread for every small write.
@@ -87,6 +88,7 @@ final class WritePath {
         this.figures = figures;
         this.appendLock = opening.appendLock;
         this.ensureOpen = ensureOpen;
+        this.unsynced = new UnsyncedWrites(config.durability(), log, latch);
         this.node = opening.manifest.identity().node();
     }
 
@@ -352,6 +354,7 @@ final class WritePath {
         if (failed != null) {
             return failed;
         }
+        unsynced.appended(mutation.map(), mutation.key());
         Cell present = map.putPrepared(log.endPosition());
         clearings.written(mutation.map(), mutation.key(), mutation.cell());
         setAside();
@@ -371,6 +374,7 @@ final class WritePath {
             noteStamp(mutation);
             try {
                 watch.beforeWrite(mutation.map(), mutation.key());
+                unsynced.appended(mutation.map(), mutation.key());
                 map.put(mutation.key(), mutation.cell(), position);
                 clearings.written(mutation.map(), mutation.key(), mutation.cell());
             } finally {
