@@ -24,6 +24,11 @@ public record MapDescriptor(MapId id, String name, String keyCodec, String value
         return new MapDescriptor(MapId.ofName(name), name, keyCodec, valueCodec);
     }
 
+    /** Whether replicas join the cells of this map, whose values are {@link SiblingState}s. */
+    public boolean hasSiblings() {
+        return valueCodec.startsWith(SiblingType.PREFIX);
+    }
+
     /** The name under which users know the map. */
     public String givenName() {
         int mark = name.indexOf(LIFE_MARK);

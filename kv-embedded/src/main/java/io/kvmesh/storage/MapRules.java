@@ -27,6 +27,11 @@ public final class MapRules {
         change(rules -> rules.without(rule));
     }
 
+    /** The rule that a map with siblings has from its creation on. */
+    public SiblingRule siblings() {
+        return Objects.requireNonNull(map.siblingRule(), "only a map with siblings joins its cells");
+    }
+
     /** Whether a write to the map reads the present cell first. */
     public boolean needsPresent() {
         return map.rules().needsPresent();

@@ -43,6 +43,7 @@ final class MapStore {
     private volatile Compaction policy;
     private volatile TableOptions tableOptions;
     private volatile StoreRules rules = StoreRules.NONE;
+    private volatile @Nullable SiblingRule siblingRule;
 
     MapStore(
             MapDescriptor descriptor,
@@ -53,6 +54,7 @@ final class MapStore {
             MemtableBudget budget,
             ReadCounts counts) {
         this.descriptor = descriptor;
+        joinIfSiblings();
         this.cleared = cleared;
         this.budget = budget;
         this.view = view;
@@ -102,6 +104,22 @@ final class MapStore {
     /** Only while it has no cell. */
     void redefine(MapDescriptor newDescriptor) {
         descriptor = newDescriptor;
+        joinIfSiblings();
+    }
+
+    /** The rule follows from the descriptor, so it holds before the first write, whether or not the map is open. */
+    private void joinIfSiblings() {
+        SiblingRule before = siblingRule;
+        SiblingRule rule = descriptor.hasSiblings() ? new SiblingRule(descriptor) : null;
+        StoreRules others = before == null ? rules : rules.without(before);
+        rules = rule == null ? others : others.with(rule);
+        siblingRule = rule;
+    }
+
+    /** Null unless the map has siblings. */
+    @Nullable
+    SiblingRule siblingRule() {
+        return siblingRule;
     }
 
     MapDescriptor descriptor() {

@@ -3,6 +3,7 @@ package io.kvmesh.fuzz;
 import com.sun.management.ThreadMXBean;
 import io.kvmesh.codec.ValuesTarget;
 import io.kvmesh.http.RequestsTarget;
+import io.kvmesh.model.SiblingsTarget;
 import io.kvmesh.storage.FilesTarget;
 import io.kvmesh.storage.log.LogRecordsTarget;
 import io.kvmesh.storage.sstable.BlocksTarget;
@@ -18,7 +19,7 @@ import org.jspecify.annotations.Nullable;
 /** The targets by their names, and the entry for Jazzer, which kv-tests/bin/fuzz starts. */
 public final class Fuzz {
     static final List<String> NAMES =
-            List.of("units", "frames", "messages", "blocks", "log", "files", "values", "http");
+            List.of("units", "frames", "messages", "blocks", "log", "files", "siblings", "values", "http");
 
     /**
      * What an input may make a decoder allocate beside a multiple of its own size: buffers, or the opening of a store.
@@ -37,6 +38,7 @@ public final class Fuzz {
             case "blocks" -> new BlocksTarget();
             case "log" -> new LogRecordsTarget();
             case "files" -> new FilesTarget(directory);
+            case "siblings" -> new SiblingsTarget();
             case "values" -> new ValuesTarget();
             case "http" -> new RequestsTarget(directory);
             default -> throw new IllegalArgumentException("target '" + name + "' must be one of " + NAMES);
