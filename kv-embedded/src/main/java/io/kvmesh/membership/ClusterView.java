@@ -173,6 +173,11 @@ public final class ClusterView {
         return replicas(partition).contains(self);
     }
 
+    /** Whether this member is a replica of a partition that is not moving. */
+    public boolean hasWhole(int partition) {
+        return isSettled(partition) && holds(partition);
+    }
+
     /** Whether the partition is read from exactly these members, in whatever order. */
     public boolean isReadFrom(int partition, Collection<NodeId> nodes) {
         List<NodeId> replicas = ring().replicasOf(partition);

@@ -226,6 +226,10 @@ final class Mesh implements Membership.Listener {
         engine.repairedUntil((map, first, last) ->
                 hasOneCopyOfAll(view()) ? Long.MAX_VALUE : forgettable.repairedUntilMicros(map, first, last));
         engine.pastForAll(() -> pastForAllMicros(view(), stamps));
+        engine.siblings()
+                .limitPruning(
+                        config.hintWindow().plus(config.operationTimeout()).toNanos(),
+                        partition -> view().hasWhole(partition));
         return new AntiEntropy(
                 repairSeams, repairHistory, config.repairInterval().toNanos() / 1_000);
     }
@@ -350,6 +354,10 @@ final class Mesh implements Membership.Listener {
      */
     void start(Settler settler, Supplier<List<String>> newOwnProblems) {
         ownProblems = newOwnProblems;
+        repairSeams
+                .engine()
+                .siblings()
+                .beforeFirstMap(() -> messenger.refuseOlderMembers("stores a map with siblings"));
         PeerAddress address = bind();
         certificate.start(environment.scheduler());
         boolean wasMember;

@@ -125,7 +125,7 @@ public final class Bootstrap {
 
     /**
      * Sees to it that nothing is stored here of partitions that the next state of the ring gives to this member: it may
-     * be older than tombstones that the others have dropped.
+     * be older than tombstones that the others have dropped. Recent cells of maps with siblings stay.
      *
      * @param partitions none if all that is stored may stay
      * @return whether that is so, and nothing is being dropped any more; if not, this is to be called again
@@ -154,7 +154,7 @@ public final class Bootstrap {
             wanted = wantedRoom;
         }
         if (wanted != null) {
-            boolean dropped = StoredPartitions.drop(
+            boolean dropped = StoredPartitions.dropStale(
                     seams, wanted.partitions(), () -> seams.view().get().epoch().equals(wanted.since()));
             synchronized (this) {
                 wantedRoom = null;

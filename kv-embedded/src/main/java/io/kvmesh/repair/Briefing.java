@@ -249,11 +249,12 @@ final class Briefing {
 
     static void answerOffer(RepairSeams seams, MapId map, ByteReader question, ByteWriter answer) {
         int count = question.readUnsignedByte();
+        boolean hasSiblings = RepairSeams.hasSiblings(seams.engine(), map);
         BitSet wanted = new BitSet();
         for (int i = 0; i < count; i++) {
             Version own = seams.engine().readVersion(map, MerkleMessages.readKey(question));
             Version offered = ReplicaMessages.readVersion(question);
-            wanted.set(i, own == null || offered.isNewerThan(own));
+            wanted.set(i, own == null || (hasSiblings ? !offered.equals(own) : offered.isNewerThan(own)));
         }
         answer.putSizedBytes(wanted.toByteArray());
     }

@@ -124,7 +124,11 @@ final class CellTransfer {
         return view.replicas(key.partition()).size() <= 2 || map.equals(Clearings.MAP.id());
     }
 
-    private static Map<Key, Version> unconfirmed(List<KeyedCell> cells, Predicate<KeyedCell> isConfirmed) {
+    private Map<Key, Version> unconfirmed(List<KeyedCell> cells, Predicate<KeyedCell> isConfirmed) {
+        if (RepairSeams.hasSiblings(seams.engine(), map)) {
+            // No replica makes promises for such a map, so a floor has none to protect.
+            return Map.of();
+        }
         Map<Key, Version> permits = new TreeMap<>();
         cells.stream().filter(isConfirmed.negate()).forEach(each -> permits.put(each.key(), Version.NONE));
         return permits;

@@ -7,6 +7,7 @@ import io.kvmesh.model.KeySpan;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.Murmur3;
 import io.kvmesh.model.Murmur3.Hash128;
+import io.kvmesh.model.SiblingState;
 import io.kvmesh.model.Version;
 import io.kvmesh.repair.MerkleMessages.Entry;
 import io.kvmesh.repair.MerkleMessages.EntryPage;
@@ -25,7 +26,8 @@ import org.jspecify.annotations.Nullable;
  * <p>A deletion that all replicas know, and that is older than gc grace, may be forgotten by one replica and not yet by
  * another, since each merges its tables when it likes. The same holds for what has expired, which a merge turns into a
  * deletion first. So neither counts below {@code forgottenBeforeMicros}, the greatest stamp below which any replica may
- * have forgotten something; and above it what has expired counts as the deletion that it becomes.
+ * have forgotten something; and above it what has expired counts as the deletion that it becomes. In a map
+ * with siblings a cell without items is a deletion, too.
  *
  * @param forgottenBeforeMicros below this stamp deletions do not count
  * @param nowMicros the wall time at which the comparison began, by which all of them tell what has expired
@@ -37,8 +39,13 @@ record CompareScope(MapId map, int partition, long forgottenBeforeMicros, long n
         return KeySpan.ofPartitions(partition, partition);
     }
 
-    boolean counts(RecordView record) {
-        return record.isLive(nowMicros) || record.timestampMicros() >= forgottenBeforeMicros;
+    private boolean counts(RecordView record, boolean hasSiblings) {
+        if (record.timestampMicros() >= forgottenBeforeMicros) {
+            return true;
+        }
+        return record.isLive(nowMicros)
+                && !(hasSiblings
+                        && SiblingState.isEmpty(record.valueArray(), record.valueOffset(), record.valueLength()));
     }
 
     /**
@@ -55,6 +62,7 @@ record CompareScope(MapId map, int partition, long forgottenBeforeMicros, long n
         }
         long bytes = 0;
         boolean more = true;
+        boolean hasSiblings = RepairSeams.hasSiblings(engine, map);
         try (CellCursor cursor = engine.scan(map(), from, to)) {
             while (cursor.next()) {
                 if (!more || bytes >= bytesMax) {
@@ -62,7 +70,7 @@ record CompareScope(MapId map, int partition, long forgottenBeforeMicros, long n
                 }
                 RecordView record = cursor.record();
                 bytes += record.keyLength() + record.valueLength() + RECORD_BYTES;
-                more = !counts(record) || visitor.test(record);
+                more = !counts(record, hasSiblings) || visitor.test(record);
             }
         }
         return new Stop(null, bytes);

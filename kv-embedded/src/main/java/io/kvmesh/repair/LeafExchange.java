@@ -7,6 +7,7 @@ import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.Murmur3;
 import io.kvmesh.model.NodeId;
+import io.kvmesh.model.SiblingCells;
 import io.kvmesh.model.Version;
 import io.kvmesh.repair.CellTransfer.MovedCells;
 import io.kvmesh.repair.CompareScope.EntryLister;
@@ -21,6 +22,7 @@ import java.util.BitSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import org.jspecify.annotations.Nullable;
@@ -38,6 +40,9 @@ import org.jspecify.annotations.Nullable;
  *       unless this member is about to drop them.
  * </ol>
  *
+ * <p>In a map with siblings every cell that differs is moved, also an older one, and the replica that gets it joins it
+ * with its own.
+ *
  * <p>Without fetching ({@link Mode#PUSH_ONLY}) a cell is withheld that a replica lacks and that is older than what
  * replicas may have forgotten. This member may have missed the deletion of the cell, and its owners may have compared
  * themselves since without it, and forgotten the deletion: the cell would come back to life. When this member took part
@@ -52,6 +57,7 @@ final class LeafExchange {
     private final Map<NodeId, BitSet> leaves;
     private final BitSet allLeaves = new BitSet();
     private final Mode mode;
+    private final boolean hasSiblings;
     private final long undecidedBeforeMicros;
     private final EntryLister lister;
     private final CellTransfer transfer;
@@ -79,6 +85,7 @@ final class LeafExchange {
         this.levels = levels;
         this.leaves = new TreeMap<>(leaves);
         this.mode = mode;
+        this.hasSiblings = RepairSeams.hasSiblings(seams.engine(), scope.map());
         this.undecidedBeforeMicros = undecidedBeforeMicros;
         this.lister = new EntryLister(scope, levels);
         this.transfer = new CellTransfer(seams, scope.map(), moved, Question.Patience.LONG);
@@ -184,13 +191,18 @@ final class LeafExchange {
         }
     }
 
-    /** Whether a holder of the first has something that a holder of the second should get. */
+    /** Whether the first wins over the second in a map without siblings. */
     private static boolean beats(Entry first, @Nullable Entry second) {
         if (second == null) {
             return true;
         }
         int order = compare(first, second);
         return order > 0 || (order == 0 && first.digest() != second.digest());
+    }
+
+    /** Whether a holder of the first has something that a holder of the second should get. */
+    private boolean addsTo(Entry first, @Nullable Entry second) {
+        return hasSiblings && second != null ? first.digest() != second.digest() : beats(first, second);
     }
 
     private static int compare(Entry first, Entry second) {
@@ -227,7 +239,8 @@ final class LeafExchange {
             }
             Map<NodeId, List<Key>> wanted = new TreeMap<>();
             for (Key key : keys) {
-                chooseSources(key).forEach(peer -> {
+                List<NodeId> sources = hasSiblings ? chooseSiblingSources(key) : chooseSources(key);
+                sources.forEach(peer -> {
                     wanted.computeIfAbsent(peer, absent -> new ArrayList<>()).add(key);
                     fetched.add(key);
                 });
@@ -253,6 +266,19 @@ final class LeafExchange {
                     chosen.add(entry);
                 }
             }
+            return sources;
+        }
+
+        /** One holder of each cell that differs from the own one. */
+        private List<NodeId> chooseSiblingSources(Key key) {
+            List<NodeId> sources = new ArrayList<>();
+            Set<Long> digests = new TreeSet<>();
+            others.forEach((peer, entries) -> {
+                Entry entry = entries.get(key);
+                if (entry != null && addsTo(entry, own.get(key)) && digests.add(entry.digest())) {
+                    sources.add(peer);
+                }
+            });
             return sources;
         }
 
@@ -321,7 +347,10 @@ final class LeafExchange {
         private boolean isWanted(NodeId peer, KeyedCell cell) {
             Entry present = lister.entry(cell.key(), cell.cell());
             Entry theirs = listedBy(peer, cell.key());
-            return beats(present, theirs) && (theirs != null || !mode.withholds() || isUnforgotten(present));
+            // A newer cell of a map with siblings may have been written after the key was removed and forgotten.
+            boolean mayRevive =
+                    theirs == null || (hasSiblings && !beats(present, theirs) && !SiblingCells.isRemoval(cell.cell()));
+            return addsTo(present, theirs) && (!mayRevive || !mode.withholds() || isUnforgotten(present));
         }
 
         /** Whether a deletion of what a replica lacks cannot have been forgotten. */

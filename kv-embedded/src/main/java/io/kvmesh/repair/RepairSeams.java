@@ -58,6 +58,12 @@ public record RepairSeams(
     private static final int SETTLED_AT_ONCE_MAX = 32;
     private static final int SETTLE_ATTEMPTS_MAX = 3;
 
+    /** Whether replicas join the cells of a map. Then an older cell can have something that a newer one lacks. */
+    static boolean hasSiblings(StorageEngine engine, MapId map) {
+        MapDescriptor descriptor = engine.map(map);
+        return descriptor != null && descriptor.hasSiblings();
+    }
+
     /**
      * Has replicas agree on keys before cells are copied that may be proposals which failed. A mere copy could give
      * such a cell a majority, while a replica that was not heard has a newer proposal that was computed without it.
@@ -67,6 +73,10 @@ public record RepairSeams(
     void settle(MapId map, List<KeyedCell> cells) {
         if (map.equals(Clearings.MAP.id())) {
             // A clearing is a plain deletion that keeps its stamp under any ballot, and a later one contains it.
+            return;
+        }
+        if (hasSiblings(engine, map)) {
+            // No such cell is a proposal, and a Paxos repair would choose one cell instead of joining them.
             return;
         }
         for (int from = 0; from < cells.size(); from += SETTLED_AT_ONCE_MAX) {

@@ -8,6 +8,7 @@ import io.kvmesh.storage.StorageEngine;
 import java.util.BitSet;
 import java.util.OptionalLong;
 import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
 
 /**
  * Looks of which partitions anything is stored, deletions included, and removes it. Looking reads a few blocks for each
@@ -30,8 +31,17 @@ final class StoredPartitions {
      * @return whether all is removed; else some of it may be there still
      */
     static boolean drop(RepairSeams seams, BitSet partitions, BooleanSupplier goesOn) {
+        return drop(seams, () -> seams.engine().dropSome(partitions), goesOn);
+    }
+
+    /** As {@link #drop}, but keeps what {@link StorageEngine#dropSomeStale} keeps. */
+    static boolean dropStale(RepairSeams seams, BitSet partitions, BooleanSupplier goesOn) {
+        return drop(seams, () -> seams.engine().dropSomeStale(partitions), goesOn);
+    }
+
+    private static boolean drop(RepairSeams seams, Supplier<OptionalLong> step, BooleanSupplier goesOn) {
         while (goesOn.getAsBoolean()) {
-            OptionalLong pauseNanos = seams.engine().dropSome(partitions);
+            OptionalLong pauseNanos = step.get();
             if (pauseNanos.isEmpty()) {
                 return true;
             }

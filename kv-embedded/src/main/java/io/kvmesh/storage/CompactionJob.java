@@ -23,7 +23,8 @@ import org.jspecify.annotations.Nullable;
  * <ol>
  *   <li>Of each key the newest cell of the inputs is kept. An expired value becomes a tombstone with its version.
  *   <li>A tombstone is forgotten when all replicas know it, gc grace is over, and nothing outside of the inputs, in a
- *       table or in memory, may hold an older cell of its key, which would come back.
+ *       table or in memory, may hold an older cell of its key, which would come back. So is a cell without
+ *       items of a map with siblings.
  *   <li>Nothing is kept of what was cleared. The record of the clearing is on stable storage before: it hides what
  *       other replicas still have.
  *   <li>Nothing is kept of partitions that are dropped. When these are dropped from a damaged table, what can be read
@@ -38,6 +39,7 @@ final class CompactionJob implements AutoCloseable {
     private final TableSink sink;
     private final PurgeLimits limits;
     private final long nowMicros;
+    private final boolean hasSiblings;
     private final int partitionsOfShard;
     private final DroppedPartitions dropped;
     private final Runnable syncing;
@@ -64,6 +66,7 @@ final class CompactionJob implements AutoCloseable {
             DroppedPartitions dropped,
             Runnable syncing) {
         this.map = map;
+        this.hasSiblings = map.descriptor().hasSiblings();
         this.pick = pick;
         this.inputs = new LinkedHashSet<>(inputs);
         this.sink = sink;
@@ -116,7 +119,7 @@ final class CompactionJob implements AutoCloseable {
         while (bytes < bytesMax && merged.next()) {
             RecordView record = merged.record();
             bytes += record.keyLength() + record.valueLength() + Long.BYTES;
-            if (dropped.contains(record.partition())) {
+            if (dropped.contains(record)) {
                 continue;
             }
             enter(record.partition());
@@ -160,7 +163,7 @@ final class CompactionJob implements AutoCloseable {
             salvage = present;
         }
         boolean more = present.next(record -> {
-            if (!dropped.contains(record.partition())) {
+            if (!dropped.contains(record)) {
                 enter(record.partition());
                 sink.add(record);
             }
@@ -207,12 +210,17 @@ final class CompactionJob implements AutoCloseable {
 
     /** Whether something of a record is kept; what has expired then shows its tombstone. */
     private boolean isKept(RecordView record) {
-        if (record.isLive(nowMicros)) {
+        boolean isLive = record.isLive(nowMicros);
+        if (isLive && !(hasSiblings && RemovedKeys.isEmpty(record))) {
             return true;
         }
         long timestampMicros = record.timestampMicros();
         if (timestampMicros < purgeableBeforeMicros && !mayHide(record.toKey(), timestampMicros)) {
             return false;
+        }
+        if (isLive) {
+            // A tombstone would also hide the siblings that the removal has not seen.
+            return true;
         }
         record.showTombstone();
         return true;

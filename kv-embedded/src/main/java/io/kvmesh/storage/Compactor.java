@@ -89,6 +89,8 @@ final class Compactor {
 
     private final CompactionCounts counts = new CompactionCounts();
     private final CompactionPressure pressure = new CompactionPressure();
+    private final RemovedKeys removedKeys = new RemovedKeys();
+    private final SiblingMaps siblings;
     private final List<Merger> mergers = new ArrayList<>();
 
     /** How many merges have failed since one came to its end. */
@@ -141,6 +143,7 @@ final class Compactor {
         this.maps = maps;
         this.latch = latch;
         this.appendLock = appendLock;
+        this.siblings = new SiblingMaps(clock, config.partitions(), map -> limitsOf(maps.require(map)));
         for (int i = 0; i < CompactionLimits.AT_ONCE; i++) {
             mergers.add(new Merger(scheduler));
         }
@@ -182,6 +185,10 @@ final class Compactor {
     /** To be done before what was cleared is forgotten: without the record of that, the replica would just lack it. */
     void beforeForgetting(Runnable sync) {
         syncing = sync;
+    }
+
+    SiblingMaps siblings() {
+        return siblings;
     }
 
     CompactionCounts counts() {
@@ -274,7 +281,7 @@ final class Compactor {
                 }
             }
             // Outside the monitor, since it reads the disk.
-            if (maps.all().stream().anyMatch(Compactor.this::sampleNext)) {
+            if (maps.all().stream().anyMatch(Compactor.this::sampleNext) || removedKeys.sampleNext(maps.all())) {
                 return 0;
             }
             return blockedReason == null ? Job.WHEN_ASKED : RETRY_NANOS;
@@ -302,7 +309,7 @@ final class Compactor {
         Map<Long, TableReader> free = new HashMap<>();
         List<TableFacts> facts = new ArrayList<>();
         for (TableReader table : map.view().tables()) {
-            facts.add(factsOf(table));
+            facts.add(factsOf(table, removedKeys.countIn(table)));
             if (!table.isDamaged() && !busy.contains(table.tableId())) {
                 free.put(table.tableId(), table);
             }
@@ -417,6 +424,11 @@ final class Compactor {
     }
 
     static TableFacts factsOf(TableReader table) {
+        return factsOf(table, 0);
+    }
+
+    /** @param removedKeys values that count as tombstones */
+    private static TableFacts factsOf(TableReader table, long removedKeys) {
         TableProperties properties = table.properties();
         return new TableFacts(
                 table.tableId(),
@@ -424,7 +436,7 @@ final class Compactor {
                 properties.last().partition(),
                 table.sizeBytes(),
                 properties.records(),
-                properties.tombstones(),
+                properties.tombstones() + removedKeys,
                 properties.timestampMicrosMin(),
                 properties.timestampMicrosMax(),
                 properties.expiryMicrosMax());
@@ -519,6 +531,9 @@ final class Compactor {
     private void show(Running merge) {
         CompactionJob job = merge.job;
         Outputs outputs = Objects.requireNonNull(merge.stated, "a merge is stated before it is shown");
+        if (job.pick().reason() == CompactionPick.Reason.DROPPED) {
+            siblings.beforeLoss();
+        }
         appendLock.lock();
         try {
             job.map().compacted(job.inputs(), outputs.tables, outputs.unreadable);
@@ -671,7 +686,9 @@ final class Compactor {
                 long tableId = inputs.get(0).tableId();
                 if (!busy.contains(tableId)) {
                     CompactionPick pick = new CompactionPick(CompactionPick.Reason.DROPPED, List.of(tableId));
-                    return begin(map, pick, inputs, config.partitions(), dropped);
+                    long graceOverMicros =
+                            pastMicros.getAsLong() - config.limits().gcGraceMicros();
+                    return begin(map, pick, inputs, config.partitions(), dropped.of(map.descriptor(), graceOverMicros));
                 }
                 for (Running each : running) {
                     inTheWay = each.job.pick().tableIds().contains(tableId) ? each : inTheWay;

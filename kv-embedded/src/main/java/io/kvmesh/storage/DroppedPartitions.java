@@ -1,6 +1,8 @@
 package io.kvmesh.storage;
 
 import io.kvmesh.model.KeySpan;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.storage.record.RecordView;
 import io.kvmesh.storage.sstable.TableReader;
 import java.util.ArrayList;
 import java.util.BitSet;
@@ -13,19 +15,46 @@ final class DroppedPartitions {
 
     private final BitSet partitions;
     private final int count;
+    private final boolean sparesRecentSiblings;
+    /** Cells from this timestamp on are kept. */
+    private final long keptFromMicros;
 
     /** @param count of all partitions that there are */
     DroppedPartitions(BitSet partitions, int count) {
+        this(partitions, count, false, Long.MAX_VALUE);
+    }
+
+    private DroppedPartitions(BitSet partitions, int count, boolean sparesRecentSiblings, long keptFromMicros) {
+        this.sparesRecentSiblings = sparesRecentSiblings;
+        this.keptFromMicros = keptFromMicros;
         this.partitions = (BitSet) partitions.clone();
         this.count = count;
     }
 
+    /** The same partitions, but maps with siblings keep their cells that are younger than gc grace. */
+    DroppedPartitions sparingRecentSiblings() {
+        return new DroppedPartitions(partitions, count, true, keptFromMicros);
+    }
+
+    /** What a compaction of one map drops. */
+    DroppedPartitions of(MapDescriptor map, long graceOverMicros) {
+        return sparesRecentSiblings && map.hasSiblings()
+                ? new DroppedPartitions(partitions, count, true, graceOverMicros)
+                : this;
+    }
+
     boolean isSameAs(@Nullable DroppedPartitions other) {
-        return other != null && partitions.equals(other.partitions);
+        return other != null
+                && partitions.equals(other.partitions)
+                && sparesRecentSiblings == other.sparesRecentSiblings;
     }
 
     boolean contains(int partition) {
         return partitions.get(partition);
+    }
+
+    boolean contains(RecordView record) {
+        return partitions.get(record.partition()) && record.timestampMicros() < keptFromMicros;
     }
 
     boolean touches(TableReader table) {
@@ -34,8 +63,9 @@ final class DroppedPartitions {
     }
 
     boolean containsAllOf(TableReader table) {
-        return partitions.nextClearBit(table.properties().first().partition())
-                > table.properties().last().partition();
+        return table.properties().timestampMicrosMax() < keptFromMicros
+                && partitions.nextClearBit(table.properties().first().partition())
+                        > table.properties().last().partition();
     }
 
     /** What of these keys belongs to partitions that are kept. */

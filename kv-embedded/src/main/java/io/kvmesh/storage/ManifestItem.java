@@ -35,6 +35,7 @@ sealed interface ManifestItem {
     int KEYS_LOST = 13;
     int LOG_ENDED = 14;
     int LOG_BEGUN = 15;
+    int SIBLING_MAP_CREATED = 16;
 
     void encode(ByteWriter writer);
 
@@ -54,10 +55,12 @@ sealed interface ManifestItem {
         }
     }
 
+    /** A map with siblings has its own kind. Older releases refuse that kind, and so never overwrite a sibling. */
     record MapCreated(MapDescriptor map) implements ManifestItem {
         @Override
         public void encode(ByteWriter writer) {
-            writer.putByte(MAP_CREATED).putLong(map.id().value()).putString(map.name());
+            writer.putByte(map.hasSiblings() ? SIBLING_MAP_CREATED : MAP_CREATED);
+            writer.putLong(map.id().value()).putString(map.name());
             writer.putString(map.keyCodec()).putString(map.valueCodec());
         }
     }
@@ -273,7 +276,7 @@ sealed interface ManifestItem {
         return switch (kind) {
             case IDENTITY -> new Identity(new NodeId(reader.readLong()), reader.readInt());
             case GENERATION -> new Generation(reader.readLong());
-            case MAP_CREATED ->
+            case MAP_CREATED, SIBLING_MAP_CREATED ->
                 new MapCreated(new MapDescriptor(
                         new MapId(reader.readLong()), reader.readString(), reader.readString(), reader.readString()));
             case TABLE_ADDED -> new TableAdded(new MapId(reader.readLong()), reader.readLong(), reader.readLong());

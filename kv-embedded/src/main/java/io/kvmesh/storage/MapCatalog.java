@@ -69,6 +69,7 @@ final class MapCatalog {
                     && present.view().waiting().isEmpty()
                     && present.view().active().isEmpty()) {
                 state(new ManifestItem.MapCreated(map), "the map '" + map.name() + "'");
+                opening.siblings.beforeAdding(map);
                 present.redefine(map);
             }
             create(map);

@@ -232,6 +232,7 @@ final class MapStore {
         }
         newest.search(current, residentOnly);
         if (!newest.needsDisk) {
+            current.requireAllSiblings(descriptor, key);
             cleared.requireKnown(key, newest.version);
             counts.looked(1);
         }
@@ -601,6 +602,7 @@ final class MapStore {
                 Cell best = wanted.best;
                 Version newest = best == null ? null : best.version();
                 view.requireKnown(map, wanted.key, newest);
+                view.requireAllSiblings(map, wanted.key);
                 cleared.requireKnown(wanted.key, newest);
                 cells[wanted.place] = best;
             }

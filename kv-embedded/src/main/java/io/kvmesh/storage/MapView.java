@@ -76,6 +76,16 @@ record MapView(Memtable active, List<Memtable> waiting, List<TableReader> tables
         }
     }
 
+    /**
+     * Refuses a read of a map with siblings if a lost table may have held the key. A newer cell is no substitute there,
+     * since it was joined without the lost one.
+     */
+    void requireAllSiblings(MapDescriptor map, Key key) {
+        if (!lost.isEmpty() && map.hasSiblings()) {
+            requireKnown(map, key, null);
+        }
+    }
+
     /** Refuses a walk from one key (inclusive) to another (exclusive; null for the end) that may lack keys. */
     void requireKnown(Key from, @Nullable Key to) {
         if (!lost.isEmpty() && (to == null || from.compareTo(to) < 0)) {

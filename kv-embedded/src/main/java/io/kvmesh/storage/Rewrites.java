@@ -142,7 +142,7 @@ final class Rewrites {
         }
     }
 
-    /** Rewrites one table in the calling thread. */
+    /** Rewrites one damaged table in the calling thread. */
     @FunctionalInterface
     interface Rewriting {
         boolean run() throws IOException;
@@ -156,6 +156,7 @@ final class Rewrites {
                 return false;
             }
             try {
+                compactor.siblings().beforeLoss();
                 return rewriting.run();
             } finally {
                 compactor.release(table);

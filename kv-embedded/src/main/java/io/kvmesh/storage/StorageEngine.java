@@ -311,12 +311,23 @@ public final class StorageEngine implements AutoCloseable {
      * @throws StoreException if that fails; then it begins anew
      */
     public OptionalLong dropSome(BitSet partitions) {
+        return dropSome(partitions, new DroppedPartitions(partitions, config.partitions()));
+    }
+
+    /**
+     * As {@link #dropSome}, but maps with siblings keep their cells that are younger than gc grace. Such a cell may be
+     * the only copy of an acknowledged write, and no replica has forgotten a removal that follows it.
+     */
+    public OptionalLong dropSomeStale(BitSet partitions) {
+        return dropSome(partitions, new DroppedPartitions(partitions, config.partitions()).sparingRecentSiblings());
+    }
+
+    private OptionalLong dropSome(BitSet partitions, DroppedPartitions dropped) {
         ensureOpen();
         if (partitions.isEmpty() || partitions.length() > config.partitions()) {
             throw new IllegalArgumentException(
                     "partitions " + partitions + " are not some of the " + config.partitions() + " partitions");
         }
-        DroppedPartitions dropped = new DroppedPartitions(partitions, config.partitions());
         if (!rewrites.isDropping(dropped)) {
             flush();
         }
@@ -647,6 +658,10 @@ public final class StorageEngine implements AutoCloseable {
         } finally {
             appendLock.unlock();
         }
+    }
+
+    public SiblingMaps siblings() {
+        return opening.siblings;
     }
 
     /** What of the tables cannot be read, and its repair. */

@@ -66,6 +66,7 @@ final class StorageOpening {
     final Flusher flusher;
     final Compactor compactor;
     final Rewrites rewrites;
+    final SiblingMaps siblings;
     final CommitLog log;
     /** Where the log of earlier openings ended. */
     final long recoveredLogPosition;
@@ -107,6 +108,7 @@ final class StorageOpening {
             opened.push(manifest);
             compactor = new Compactor(
                     files, clock, scheduler, config, cache, manifest, maps, latch, appendLock, this::callerActivity);
+            siblings = compactor.siblings();
             rewrites = new Rewrites(clock, maps, compactor);
             flusher = new Flusher(this, config, clock, scheduler, compactor::schedule);
             openMaps();
@@ -217,6 +219,7 @@ final class StorageOpening {
         TableOptions options = manifest.tableOptions(map.id(), config.blockBytes());
         // Before the first flush or merge, whose failure would end all writes.
         options.requireLibrary("the map '" + map.name() + "' in " + config.directory());
+        siblings.beforeAdding(map);
         MapStore store =
                 new MapStore(map, view, manifest.policy(map.id()), options, clearings.of(map.id()), budget, readCounts);
         maps.add(store);

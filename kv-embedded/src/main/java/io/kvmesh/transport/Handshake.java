@@ -14,6 +14,7 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -59,6 +60,8 @@ final class Handshake {
     /** Which runs were asked for a sign of life, and whether they gave it. */
     private final Map<PeerId, LifeSign> lifeSigns = new HashMap<>();
 
+    private final Supplier<@Nullable String> olderRefusal;
+
     private long lastAttempt;
     private boolean closed;
 
@@ -68,6 +71,7 @@ final class Handshake {
     /**
      * @param sessions where agreed sessions are published; only the control lane changes it
      * @param onClosed fails what waits for an answer in a session
+     * @param olderRefusal why members of older protocol versions are refused; null while they are not
      */
     Handshake(
             Greeting self,
@@ -78,7 +82,9 @@ final class Handshake {
             MessengerMetrics metrics,
             PeerSessions.Listener listener,
             Map<NodeId, PeerSession> sessions,
-            Consumer<PeerSession> onClosed) {
+            Consumer<PeerSession> onClosed,
+            Supplier<@Nullable String> olderRefusal) {
+        this.olderRefusal = olderRefusal;
         this.self = self.hello();
         this.selfAddress = self.address();
         this.transport = transport;
@@ -151,6 +157,14 @@ final class Handshake {
                     .sorted((a, b) -> a.node().compareTo(b.node()))
                     .toList());
         }
+    }
+
+    void disconnectOlder() {
+        new TreeMap<>(sessions).forEach((node, session) -> {
+            if (session.version < self.protocolHighest()) {
+                disconnect(node);
+            }
+        });
     }
 
     void close() {
@@ -319,6 +333,11 @@ final class Handshake {
         String disagreement = self.disagreementWith(greeting.hello());
         if (disagreement == null && !self.sharesVersionWith(greeting.hello())) {
             return versionsDiffer(greeting);
+        }
+        String refusal = olderRefusal.get();
+        if (disagreement == null && refusal != null && greeting.hello().protocolHighest() < self.protocolHighest()) {
+            return "the member at " + selfAddress + " " + refusal + ", which needs version " + self.protocolHighest()
+                    + " of the protocol between members: update KvMesh on the member at " + greeting.address();
         }
         if (disagreement == null && !sessions.containsKey(node) && sessions.size() >= limits.peersMax()) {
             return "member " + self.peer().node() + " has sessions with " + limits.peersMax()

@@ -77,6 +77,7 @@ public final class PeerMessenger implements Messenger, PeerSessions, AutoCloseab
     private final AtomicLong lastCorrelation = new AtomicLong();
     private final OperationTicks ticks;
     private volatile @Nullable Handshake handshake;
+    private volatile @Nullable String olderRefusal;
     private volatile boolean started;
     private volatile boolean closed;
 
@@ -121,7 +122,8 @@ public final class PeerMessenger implements Messenger, PeerSessions, AutoCloseab
                 metrics,
                 listener,
                 sessions,
-                this::failRequests);
+                this::failRequests,
+                () -> olderRefusal);
         return address;
     }
 
@@ -181,6 +183,18 @@ public final class PeerMessenger implements Messenger, PeerSessions, AutoCloseab
     @Override
     public void disconnect(NodeId peer) {
         onControl(from -> from.disconnect(peer));
+    }
+
+    /**
+     * Ends the sessions with members of older protocol versions, and refuses such members from now on.
+     *
+     * @param reason what this member does that they cannot: "stores a map with siblings"
+     */
+    public void refuseOlderMembers(String reason) {
+        olderRefusal = reason;
+        if (handshake != null) {
+            onControl(Handshake::disconnectOlder);
+        }
     }
 
     @Override

@@ -230,6 +230,26 @@ final class HandshakeTest {
     }
 
     @Test
+    void aMemberThatRefusesOlderOnesEndsTheirSessionsAndTellsThemWhy() {
+        Member one = mesh.member(1);
+        Member older = mesh.member(new Hello("test", 64, peer(2), 1, Hello.VERSION - 1), 7002);
+        Member current = mesh.member(3);
+        mesh.join(one, older);
+        mesh.join(one, current);
+
+        one.messenger.refuseOlderMembers("stores a map with siblings");
+        older.messenger.connect(one.address());
+        mesh.settle();
+
+        assertThat(one.messenger.hasSession(older.node)).isFalse();
+        assertThat(one.messenger.hasSession(current.node)).isTrue();
+        assertThat(older.rejections)
+                .singleElement()
+                .asString()
+                .contains("7001 stores a map with siblings", "update KvMesh on the member at 10.0.0.1:7002");
+    }
+
+    @Test
     void aMemberOfSeveralVersionsIsAcceptedIfThisOneIsAmongThem() {
         Member one = mesh.member(1);
         PeerId two = peer(2);

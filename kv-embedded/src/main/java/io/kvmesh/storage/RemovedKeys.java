@@ -1,0 +1,79 @@
+package io.kvmesh.storage;
+
+import io.kvmesh.api.CorruptDataException;
+import io.kvmesh.model.SiblingState;
+import io.kvmesh.storage.record.RecordView;
+import io.kvmesh.storage.record.ReleasedException;
+import io.kvmesh.storage.sstable.TableReader;
+import java.util.Collection;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Estimates how many cells without items the tables of maps with siblings have. Thread-safe.
+ *
+ * <p>Such a cell stands for a removed key, but the table's properties count it as a value. The compaction picker adds
+ * this estimate to the tombstones, or it would never rewrite a table for their sake.
+ */
+final class RemovedKeys {
+    private static final Logger LOG = LoggerFactory.getLogger(RemovedKeys.class);
+
+    /** The first records are a fair sample, since the hash of a key decides its partition. */
+    private static final int SAMPLE_RECORDS_MAX = 1_000;
+
+    private static final long SAMPLE_BYTES_MAX = 4L << 20;
+
+    private final Map<Long, Long> countByTable = new ConcurrentHashMap<>();
+
+    /** Whether a record of a map with siblings is a cell without items. */
+    static boolean isEmpty(RecordView record) {
+        return !record.isTombstone()
+                && SiblingState.isEmpty(record.valueArray(), record.valueOffset(), record.valueLength());
+    }
+
+    /** Zero until {@link #sampleNext} has sampled the table. */
+    long countIn(TableReader table) {
+        long values = table.properties().records() - table.properties().tombstones();
+        return Math.min(values, countByTable.getOrDefault(table.tableId(), 0L));
+    }
+
+    /** Samples one table from the disk. False if no table needs a sample. */
+    synchronized boolean sampleNext(Collection<MapStore> maps) {
+        List<TableReader> tables = maps.stream()
+                .filter(map -> map.descriptor().hasSiblings())
+                .flatMap(map -> map.view().tables().stream())
+                .filter(table -> !table.isDamaged())
+                .toList();
+        countByTable
+                .keySet()
+                .retainAll(tables.stream().map(TableReader::tableId).toList());
+        for (TableReader table : tables) {
+            if (!countByTable.containsKey(table.tableId())) {
+                try {
+                    countByTable.put(table.tableId(), estimate(table));
+                    return true;
+                } catch (CorruptDataException | ReleasedException e) {
+                    LOG.debug("{} is not sampled, since it is damaged or was compacted", table, e);
+                }
+            }
+        }
+        return false;
+    }
+
+    private static long estimate(TableReader table) {
+        long records = 0;
+        long empty = 0;
+        long bytes = 0;
+        try (MergingCursor cursor = MergingCursor.of(List.of(table))) {
+            while (records < SAMPLE_RECORDS_MAX && bytes < SAMPLE_BYTES_MAX && cursor.next()) {
+                records++;
+                empty += isEmpty(cursor.record()) ? 1 : 0;
+                bytes += cursor.record().valueLength();
+            }
+        }
+        return table.properties().records() * empty / Math.max(1, records);
+    }
+}

@@ -1,0 +1,122 @@
+package io.kvmesh.storage;
+
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.MapId;
+import io.kvmesh.runtime.Clock;
+import io.kvmesh.storage.compaction.CompactionPicker.PurgeLimits;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Function;
+import java.util.function.IntPredicate;
+
+/** Tells the writers of maps with siblings what repair and compaction have done. Thread-safe. */
+public final class SiblingMaps {
+    private final Clock clock;
+    private final int partitions;
+    private final Function<MapId, PurgeLimits> purgeLimits;
+    private final AtomicLong losses = new AtomicLong();
+    private final Map<MapId, Samples> samples = new ConcurrentHashMap<>();
+    private volatile long pruningDelayNanos;
+    private volatile IntPredicate isWhole = partition -> true;
+
+    // Guarded by this:
+    private boolean hasMap;
+    private Runnable onFirstMap = () -> {};
+
+    SiblingMaps(Clock clock, int partitions, Function<MapId, PurgeLimits> purgeLimits) {
+        this.clock = clock;
+        this.partitions = partitions;
+        this.purgeLimits = purgeLimits;
+    }
+
+    /** Runs an action before the first map with siblings takes a cell, or at once if the store has such a map. */
+    public synchronized void beforeFirstMap(Runnable action) {
+        onFirstMap = action;
+        if (hasMap) {
+            action.run();
+        }
+    }
+
+    synchronized void beforeAdding(MapDescriptor map) {
+        if (map.hasSiblings() && !hasMap) {
+            onFirstMap.run();
+            hasMap = true;
+        }
+    }
+
+    /**
+     * Grows before cells vanish from this store, because partitions are dropped or a damaged table is rewritten. An
+     * actor may give a dot only if this is unchanged since the actor was drawn, asked after the present cell was read.
+     */
+    public long losses() {
+        return losses.get();
+    }
+
+    void beforeLoss() {
+        losses.incrementAndGet();
+    }
+
+    /**
+     * Called before the first write of a mesh.
+     *
+     * @param delayNanos how long a cell can be on its way in a request or a hint
+     * @param newIsWhole whether this member is a replica of a partition, and has fetched it
+     */
+    public void limitPruning(long delayNanos, IntPredicate newIsWhole) {
+        pruningDelayNanos = delayNanos;
+        isWhole = newIsWhole;
+    }
+
+    /**
+     * The timestamp below which a partition was allowed to forget removals at least the pruning delay ago;
+     * {@link Long#MIN_VALUE} if there is none. Until a repair, a stale replica sends replaced items in fresh hints, and
+     * the vector entries that cover those items must outlive the hints.
+     */
+    public long prunableBeforeMicros(MapId map, int partition) {
+        long presentMicros = purgeableBeforeMicros(map, partition);
+        if (pruningDelayNanos == 0) {
+            return presentMicros;
+        }
+        Samples known = samples.get(map);
+        if (known == null || clock.monotonicNanos() - known.takenNanos >= pruningDelayNanos) {
+            known = resample(map);
+        }
+        return known.agedMicros.length == 0 ? Long.MIN_VALUE : Math.min(presentMicros, known.agedMicros[partition]);
+    }
+
+    private long purgeableBeforeMicros(MapId map, int partition) {
+        return isWhole.test(partition)
+                ? purgeLimits.apply(map).purgeableBeforeMicros(partition, partition)
+                : Long.MIN_VALUE;
+    }
+
+    private Samples resample(MapId map) {
+        long[] latestMicros = new long[partitions];
+        for (int partition = 0; partition < partitions; partition++) {
+            latestMicros[partition] = purgeableBeforeMicros(map, partition);
+        }
+        long nowNanos = clock.monotonicNanos();
+        return samples.merge(
+                map,
+                new Samples(new long[0], latestMicros, nowNanos),
+                (before, first) -> nowNanos - before.takenNanos >= pruningDelayNanos
+                        ? new Samples(before.latestMicros, latestMicros, nowNanos)
+                        : before);
+    }
+
+    /** The purge limits of each partition of a map at two moments that are at least the delay apart. Immutable. */
+    private static final class Samples {
+        /** Empty until the first sample has aged. */
+        final long[] agedMicros;
+
+        final long[] latestMicros;
+        final long takenNanos;
+
+        Samples(long[] agedMicros, long[] latestMicros, long takenNanos) {
+            this.agedMicros = agedMicros;
+            this.latestMicros = latestMicros;
+            this.takenNanos = takenNanos;
+        }
+    }
+}
