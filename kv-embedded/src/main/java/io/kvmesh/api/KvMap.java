@@ -4,6 +4,7 @@ import java.time.Duration;
 import java.util.Collection;
 import java.util.Map;
 import java.util.concurrent.ConcurrentMap;
+import java.util.function.BiPredicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -151,6 +152,53 @@ public interface KvMap<K, V> extends ConcurrentMap<K, V> {
     /** The entries of a range in the order of their keys, see {@link KvScan}. Nothing is read yet. */
     default KvScan<K, V> scan(KeyRange<K> range) {
         throw new UnsupportedOperationException("this map knows no order");
+    }
+
+    /**
+     * Reports the changes of a range of keys to a listener until the watch is closed. See {@link KvWatch} for the
+     * guarantees. The watch reads at the read level of this view.
+     *
+     * <p>Without present entries and without a token, the call returns once a quorum of replicas notes the changes.
+     * Otherwise, and in a callback of the store, it returns at once.
+     *
+     * @throws IllegalArgumentException if the range ends before it begins, or the token is forged, of other keys,
+     *     another map or another mesh, or older than {@code gcGrace}
+     * @throws UnavailableException if too few replicas answer, or a member runs a release without watches
+     * @throws OverloadedException if this member has 4,096 watches
+     */
+    default KvWatch watch(KeyRange<K> range, WatchOptions options, EntryListener<K, V> listener) {
+        throw new UnsupportedOperationException("this map has no watches");
+    }
+
+    /** As {@link #watch(KeyRange, WatchOptions, EntryListener)}, for one key. It asks only the key's replicas. */
+    default KvWatch watch(K key, WatchOptions options, EntryListener<K, V> listener) {
+        throw new UnsupportedOperationException("this map has no watches");
+    }
+
+    /** Watches a range with {@link WatchOptions#DEFAULT}. */
+    default KvWatch watch(KeyRange<K> range, EntryListener<K, V> listener) {
+        return watch(range, WatchOptions.DEFAULT, listener);
+    }
+
+    /** Watches one key with {@link WatchOptions#DEFAULT}. */
+    default KvWatch watch(K key, EntryListener<K, V> listener) {
+        return watch(key, WatchOptions.DEFAULT, listener);
+    }
+
+    /**
+     * Loads the entries of a range that pass a filter into memory, and keeps them current until the mirror is closed.
+     * Returns when they are loaded. In a callback of the store it returns at once, and the entries follow.
+     *
+     * @param filter runs as a listener does, for each new value. An entry for which it throws is left out
+     * @throws UnavailableException as {@link #watch(KeyRange, WatchOptions, EntryListener)} does
+     */
+    default KvMirror<K, V> mirror(KeyRange<K> range, BiPredicate<? super K, ? super V> filter) {
+        throw new UnsupportedOperationException("this map has no watches");
+    }
+
+    /** Mirrors all entries of a range. */
+    default KvMirror<K, V> mirror(KeyRange<K> range) {
+        return mirror(range, (key, value) -> true);
     }
 
     /**

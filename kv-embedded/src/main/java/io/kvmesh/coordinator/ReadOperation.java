@@ -43,6 +43,11 @@ public final class ReadOperation extends Operation<Cell> {
     /** Null before the start, and after an escalation. */
     private volatile @Nullable ReadDriver driver;
 
+    /** Whether the result may be a tombstone or expired, and the replica to ask first. Set before the start. */
+    private boolean returnsDeadCells;
+
+    private @Nullable NodeId first;
+
     private record Filling(long ticket, long beganNanos, long beganMicros) {}
 
     ReadOperation(CoordinatorContext context, MapDescriptor map, Key key, ConsistencyLevel level, long deadlineNanos) {
@@ -71,6 +76,12 @@ public final class ReadOperation extends Operation<Cell> {
                 context.clock().wallMicros());
     }
 
+    /** The result is to be the newest cell, whether or not it has a value. */
+    void returnDeadCells(@Nullable NodeId askedFirst) {
+        returnsDeadCells = true;
+        first = askedFirst;
+    }
+
     /** @param mayBlock whether the calling thread may read the disk */
     void start(boolean mayBlock) {
         ReadDriver started = new ReadDriver(this);
@@ -94,7 +105,7 @@ public final class ReadOperation extends Operation<Cell> {
             HotKeyCache.Entry entry = new HotKeyCache.Entry(living, level, fill.beganNanos, ownBy, leases);
             context.replica().cache().put(map.id(), key, fill.ticket, entry);
         }
-        succeed(living);
+        succeed(returnsDeadCells ? cell : living);
     }
 
     /** Has the replicas agree on the key, which also deletes a value that has just expired. */
@@ -109,7 +120,10 @@ public final class ReadOperation extends Operation<Cell> {
         Operation<Cell> repair = Objects.requireNonNull(context.paxosRepair()).read(call, rejected);
         repair.listen(() -> {
             KvException failure = repair.failureNow();
-            if (failure == null) {
+            if (failure == null && returnsDeadCells && repair.resultNow() == null) {
+                // The repair tells only that the key has no value.
+                start(false);
+            } else if (failure == null) {
                 succeed(repair.resultNow());
             } else if (failure instanceof WriteTimeoutException || failure instanceof OverloadedException) {
                 fail(new ReadTimeoutException(describe() + " was not read: " + failure.getMessage()));
@@ -222,13 +236,14 @@ public final class ReadOperation extends Operation<Cell> {
                 near = plan.nearFirst(isHot ? context.slowReplicas().nextTurn() : 0);
             }
             List<NodeId> preferred = context.slowReplicas().ordered(near, nowNanos);
-            int at = preferred.indexOf(context.self());
+            NodeId first = read.first != null && preferred.contains(read.first) ? read.first : context.self();
+            int at = preferred.indexOf(first);
             if (at <= 0) {
                 return preferred;
             }
             List<NodeId> ordered = new ArrayList<>(preferred);
             ordered.remove(at);
-            ordered.add(0, context.self());
+            ordered.add(0, first);
             return ordered;
         }
 

@@ -2,11 +2,15 @@ package io.kvmesh.map;
 
 import io.kvmesh.api.AsyncKvMap;
 import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.api.EntryListener;
 import io.kvmesh.api.KeyRange;
 import io.kvmesh.api.KvBatch;
 import io.kvmesh.api.KvMap;
+import io.kvmesh.api.KvMirror;
 import io.kvmesh.api.KvScan;
+import io.kvmesh.api.KvWatch;
 import io.kvmesh.api.Versioned;
+import io.kvmesh.api.WatchOptions;
 import io.kvmesh.codec.PlainValues;
 import io.kvmesh.coordinator.BulkCalls;
 import io.kvmesh.coordinator.Coordinator;
@@ -27,6 +31,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.function.BiConsumer;
 import java.util.function.BiFunction;
+import java.util.function.BiPredicate;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -334,6 +339,23 @@ public final class DistributedKvMap<K, V> extends AbstractMap<K, V> implements K
     @Override
     public KvScan<K, V> scan(KeyRange<K> range) {
         return OrderedScan.of(state, levels, range);
+    }
+
+    @Override
+    public KvWatch watch(KeyRange<K> range, WatchOptions options, EntryListener<K, V> listener) {
+        MapWatches<K> watches = new MapWatches<>(state, levels.read(), null);
+        return watches.watch(watches.keysIn(range), options, state::found, listener);
+    }
+
+    @Override
+    public KvWatch watch(K key, WatchOptions options, EntryListener<K, V> listener) {
+        MapWatches<K> watches = new MapWatches<>(state, levels.read(), null);
+        return watches.watch(watches.keysOf(key), options, state::found, listener);
+    }
+
+    @Override
+    public KvMirror<K, V> mirror(KeyRange<K> range, BiPredicate<? super K, ? super V> filter) {
+        return Mirror.open(state, levels.read(), range, filter);
     }
 
     @Override

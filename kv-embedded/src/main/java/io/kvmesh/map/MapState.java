@@ -33,6 +33,7 @@ import io.kvmesh.model.MapId;
 import io.kvmesh.model.Version;
 import io.kvmesh.ring.Partitioner;
 import io.kvmesh.runtime.StackRoom;
+import io.kvmesh.watch.Watches;
 import java.time.Duration;
 import java.time.temporal.ChronoUnit;
 import java.util.List;
@@ -57,6 +58,7 @@ public final class MapState<K, V> {
     private final Partitioner partitioner;
     private final Coordinator coordinator;
     private final Coordinator certain;
+    private final Watches watches;
     private final CallMeter.Kinds meters;
     private final HybridClock clock;
     private final boolean sharesValues;
@@ -84,6 +86,7 @@ public final class MapState<K, V> {
             ValueCodec<V> valueCodec,
             Partitioner partitioner,
             Coordinator coordinator,
+            Watches watches,
             CallMeter.Kinds meters,
             HybridClock clock,
             int keyBytesMax,
@@ -98,6 +101,7 @@ public final class MapState<K, V> {
         this.partitioner = partitioner;
         this.coordinator = coordinator;
         this.certain = coordinator.certain();
+        this.watches = watches;
         this.meters = meters;
         this.clock = clock;
         this.keyBytesMax = keyBytesMax;
@@ -351,6 +355,10 @@ public final class MapState<K, V> {
             }
             throw e;
         }
+    }
+
+    Watches watches() {
+        return watches;
     }
 
     BulkCalls bulk() {
@@ -660,7 +668,7 @@ public final class MapState<K, V> {
                                 deadlineNanos));
     }
 
-    private void requireForReads(ConsistencyLevel level) {
+    void requireForReads(ConsistencyLevel level) {
         if (!level.isForReads()) {
             throw new IllegalArgumentException("keys of map '" + name() + "' cannot be read at " + level
                     + ", which is for writes only: use with(readLevel, writeLevel)");

@@ -2,8 +2,11 @@ package io.kvmesh.map;
 
 import io.kvmesh.api.CodecException;
 import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.api.EntryListener;
 import io.kvmesh.api.KeyRange;
 import io.kvmesh.api.KvScan;
+import io.kvmesh.api.KvWatch;
+import io.kvmesh.api.WatchOptions;
 import io.kvmesh.codec.PlainValues;
 import io.kvmesh.coordinator.Coordinator.Quorum;
 import io.kvmesh.coordinator.MapScan.Found;
@@ -13,6 +16,7 @@ import io.kvmesh.coordinator.Step;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.Version;
+import io.kvmesh.watch.WatchedKeys;
 import java.time.Duration;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
@@ -356,6 +360,39 @@ public final class PlainMap<K, V> {
     public long sampleEntryBytes() {
         List<Found> sample = state.scan(levels.read()).nextRecords();
         return sample.stream().mapToLong(found -> found.cell().value().length).sum() / Math.max(1, sample.size());
+    }
+
+    /**
+     * Watches a range, as {@link io.kvmesh.api.KvMap#watch} does. Keys and values of the events are plain data.
+     *
+     * @param range its order and cursor do not matter
+     * @param keyOfText the plain key that a bound of the range stands for
+     */
+    public KvWatch watch(
+            Range range,
+            Function<String, @Nullable Object> keyOfText,
+            WatchOptions options,
+            EntryListener<Object, Object> listener) {
+        return watch(watches().keysIn(keysOf(range, keyOfText)), options, listener);
+    }
+
+    /** The same for one key. */
+    public KvWatch watch(Key key, WatchOptions options, EntryListener<Object, Object> listener) {
+        return watch(WatchedKeys.of(key), options, listener);
+    }
+
+    private KvWatch watch(WatchedKeys keys, WatchOptions options, EntryListener<Object, Object> listener) {
+        return watches()
+                .watch(
+                        keys,
+                        options,
+                        key -> plainKey(state.decodeKey(key)),
+                        cell -> values.toPlain(state.found(cell), state.spec().genericValueType()),
+                        listener);
+    }
+
+    private MapWatches<K> watches() {
+        return new MapWatches<>(state, levels.read(), null);
     }
 
     /** The cursor of the keys behind this one. */

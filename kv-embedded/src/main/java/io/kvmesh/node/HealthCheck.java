@@ -48,13 +48,20 @@ final class HealthCheck {
     private final StorageEngine engine;
     private final Scheduler scheduler;
     private final @Nullable Mesh mesh;
+    private final Supplier<List<String>> stalledWatches;
     private final BooleanSupplier closed;
     private final HealthWatches watches;
     private volatile List<Alert> alerts = List.of();
 
     /** @param mesh null in a store that is alone */
     HealthCheck(
-            KvConfig config, StorageEngine engine, Scheduler scheduler, @Nullable Mesh mesh, BooleanSupplier closed) {
+            KvConfig config,
+            StorageEngine engine,
+            Scheduler scheduler,
+            @Nullable Mesh mesh,
+            Supplier<List<String>> stalledWatches,
+            BooleanSupplier closed) {
+        this.stalledWatches = stalledWatches;
         this.config = config;
         this.engine = engine;
         this.scheduler = scheduler;
@@ -153,6 +160,7 @@ final class HealthCheck {
         }
         problems.addAll(warnings);
         addMeshProblems(problems);
+        problems.addAll(stalledWatches.get());
         if (unreadable > 0 || unwritable > 0 || engine.readOnlyReason().isPresent()) {
             return new Health(Health.Status.READ_ONLY, problems);
         }

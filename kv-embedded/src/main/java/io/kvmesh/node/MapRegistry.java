@@ -28,6 +28,7 @@ import io.kvmesh.repair.RepairHistory;
 import io.kvmesh.ring.Partitioner;
 import io.kvmesh.storage.Clearings;
 import io.kvmesh.storage.StorageEngine;
+import io.kvmesh.watch.Watches;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -64,6 +65,7 @@ final class MapRegistry {
     private final Codecs codecs;
     private final StorageEngine engine;
     private final Coordinator coordinator;
+    private final Watches watches;
     private final CallMeter.Kinds meters;
     private final CallMeter.Kinds unmeasured;
     private final HybridClock clock;
@@ -91,6 +93,7 @@ final class MapRegistry {
             KvConfig config,
             StorageEngine engine,
             Coordinator coordinator,
+            Watches watches,
             CallMeter.Kinds meters,
             CallMeter.Kinds unmeasured,
             HybridClock clock,
@@ -100,6 +103,7 @@ final class MapRegistry {
         this.codecs = new Codecs(config.registeredTypes(), config.formerNames());
         this.engine = engine;
         this.coordinator = coordinator;
+        this.watches = watches;
         this.meters = meters;
         this.unmeasured = unmeasured;
         this.clock = clock;
@@ -517,6 +521,7 @@ final class MapRegistry {
                 types.values,
                 partitioner,
                 coordinator,
+                watches,
                 OWN.contains(spec.name()) ? unmeasured : meters,
                 clock,
                 Math.max(config.keyBytesMax(), bytes),

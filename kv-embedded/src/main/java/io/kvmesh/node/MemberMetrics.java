@@ -22,6 +22,7 @@ import io.kvmesh.ring.RingMember;
 import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.Machine;
 import io.kvmesh.transport.MessengerMetrics;
+import io.kvmesh.watch.Watches;
 import java.lang.management.MemoryUsage;
 import java.util.ArrayList;
 import java.util.List;
@@ -40,6 +41,7 @@ record MemberMetrics(
         Supplier<ClusterView> view,
         @Nullable Mesh mesh,
         Coordinator coordinator,
+        Watches watches,
         CallMeter.Kinds meters,
         Clock clock) {
     private static final int HOT_KEYS_MAX = 10;
@@ -62,6 +64,7 @@ record MemberMetrics(
         jvm(to);
         ring(to);
         replication(to);
+        watches.report(to);
         if (mesh != null) {
             network(to, mesh);
         }

@@ -44,6 +44,7 @@ import io.kvmesh.transport.Messenger;
 import io.kvmesh.transport.Messenger.ReplyHandler;
 import io.kvmesh.transport.Messenger.RequestHandler;
 import io.kvmesh.transport.Verb;
+import io.kvmesh.watch.Watches;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
@@ -74,6 +75,7 @@ public final class Node implements AutoCloseable {
 
     private final HybridClock hlc;
     private final Coordinator coordinator;
+    private final Watches watches;
     private final MapRegistry maps;
     private final Locks locks;
     private final HealthCheck health;
@@ -128,18 +130,20 @@ public final class Node implements AutoCloseable {
                         config.speculativeDelay())
                 .with(mesh == null ? null : mesh.handoff(), config.durability() == Durability.SYNC);
         coordinator = new Coordinator(context);
+        watches = new Watches(config, coordinator, context);
         CallMeter.Kinds meters = CallMeter.Kinds.of(clock, config.metrics());
         maps = new MapRegistry(
                 config,
                 engine,
                 coordinator,
+                watches,
                 meters,
                 CallMeter.Kinds.of(clock, false),
                 stamps,
                 partitioner,
                 closed::get);
         locks = newLocks(new LockMembers(view, messenger, this::ensureClockCompared));
-        health = new HealthCheck(config, engine, environment.scheduler(), mesh, closed::get);
+        health = new HealthCheck(config, engine, environment.scheduler(), mesh, watches::problems, closed::get);
         admin = new NodeAdmin(
                 engine,
                 mesh,
@@ -148,7 +152,7 @@ public final class Node implements AutoCloseable {
                 new RingAdmin(view, mesh, maps, environment.scheduler(), closed::get),
                 new NodeCopies(environment, engine::copies, () -> knownMembers(config)),
                 this::metrics);
-        MemberMetrics measured = new MemberMetrics(admin, view, mesh, coordinator, meters, clock);
+        MemberMetrics measured = new MemberMetrics(admin, view, mesh, coordinator, watches, meters, clock);
         monitor = config.metrics() ? new Monitor(config, environment, measured, health::onAlerts) : null;
         figures = new MeshFigures(environment, view, mesh == null ? null : mesh.messenger(), this::ownFigures);
     }
@@ -341,6 +345,7 @@ public final class Node implements AutoCloseable {
 
     private void closeAll() {
         try {
+            watches.close();
             if (monitor != null) {
                 monitor.close();
             }

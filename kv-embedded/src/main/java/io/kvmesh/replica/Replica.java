@@ -182,6 +182,11 @@ public final class Replica {
         }
 
         @Override
+        public boolean isCopy() {
+            return accept.kind() == Request.Kind.CHOSEN;
+        }
+
+        @Override
         public void onWritten(@Nullable Version newer) {
             // A clock that was set back can give two writes one version. The engine then keeps the greater value.
             boolean isHidden = accept.cell().version().equals(newer);

@@ -35,6 +35,9 @@ public enum Verb {
     END_LEASE(31),
     /** Asks for the turn to update a key, gives it back, or tells who has it. */
     TURN(32),
+
+    /** Asks a replica for the keys that have changed, or tells them to a watch. */
+    CHANGES(34),
     MERKLE(40),
     /** The raw echo that benchmarks compare with. */
     ECHO(60),

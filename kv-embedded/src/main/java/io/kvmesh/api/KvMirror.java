@@ -1,0 +1,17 @@
+package io.kvmesh.api;
+
+import java.util.Map;
+
+/**
+ * A read-only copy of some entries of a map in this process, which a {@link KvWatch} keeps current. Safe for any
+ * thread.
+ *
+ * <p>Reads ask no other member and decode nothing. All callers get the same objects, and must not change them. The
+ * copy follows a write within moments, and an expiry or a {@code clear} within about a second. While this member
+ * reaches no quorum, the copy keeps its last state. Call {@link #awaitCurrent} to read your own writes.
+ *
+ * <p>Iterators are weakly consistent and have no order. Methods that write throw
+ * {@link UnsupportedOperationException}. Once the mirror or its store is closed, or the map is dropped, reads throw as
+ * {@link #awaitCurrent} does.
+ */
+public interface KvMirror<K, V> extends Map<K, V>, KvWatch {}

@@ -1,0 +1,82 @@
+package io.kvmesh.api;
+
+import java.util.Objects;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+
+/** What a {@linkplain KvMap#watch watch} reports, and where it begins. Immutable. */
+public final class WatchOptions {
+    /** Reports the writes from now on. */
+    public static final WatchOptions DEFAULT = new WatchOptions(false, false, false, null);
+
+    private final boolean present;
+    private final boolean previous;
+    private final boolean expiry;
+    private final @Nullable String token;
+
+    private WatchOptions(boolean present, boolean previous, boolean expiry, @Nullable String token) {
+        this.present = present;
+        this.previous = previous;
+        this.expiry = expiry;
+        this.token = token;
+    }
+
+    /**
+     * Reports the present entries first, as {@code PUT} events in no order. The first {@link EntryListener#onProgress}
+     * tells that they are complete. No effect together with {@link #after}.
+     */
+    public WatchOptions withPresent() {
+        return new WatchOptions(true, previous, expiry, token);
+    }
+
+    /**
+     * Adds the value before to each event, and tells {@code ADDED} from {@code PUT}. Replicas then read a key before
+     * they write it.
+     */
+    public WatchOptions withPrevious() {
+        return new WatchOptions(present, true, expiry, token);
+    }
+
+    /**
+     * Reports each value that expires, as a rule within a second. {@link EntryListener#onProgress} does not cover these
+     * events, and a value that expires while no watch runs may have none. Without this option, only some expired values
+     * are reported, as {@code EXPIRED} or {@code REMOVED}.
+     */
+    public WatchOptions withExpiry() {
+        return new WatchOptions(present, previous, true, token);
+    }
+
+    /**
+     * Begins with the keys that changed since a token of {@link EntryListener#onProgress}, and may repeat some seconds
+     * before it. A token works on any member, also after restarts, for the same map and keys and for {@code gcGrace}.
+     */
+    public WatchOptions after(String progressToken) {
+        return new WatchOptions(present, previous, expiry, Objects.requireNonNull(progressToken, "token"));
+    }
+
+    /** See {@link #withPresent}. */
+    public boolean present() {
+        return present;
+    }
+
+    /** See {@link #withPrevious}. */
+    public boolean previous() {
+        return previous;
+    }
+
+    /** See {@link #withExpiry}. */
+    public boolean expiry() {
+        return expiry;
+    }
+
+    /** See {@link #after}. */
+    public Optional<String> token() {
+        return Optional.ofNullable(token);
+    }
+
+    @Override
+    public String toString() {
+        return "WatchOptions[present=" + present + ", previous=" + previous + ", expiry=" + expiry + ", token=" + token
+                + "]";
+    }
+}

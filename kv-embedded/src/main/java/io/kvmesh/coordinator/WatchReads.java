@@ -1,0 +1,66 @@
+package io.kvmesh.coordinator;
+
+import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.api.KvException;
+import io.kvmesh.membership.ClusterView;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.protocol.Quorum;
+import java.util.function.IntFunction;
+import org.jspecify.annotations.Nullable;
+
+/** The quorums and reads of a watch. Its reads use no cache and renew no idle time. Immutable. */
+public final class WatchReads {
+    private final CoordinatorContext context;
+    private final MapDescriptor map;
+    private final ConsistencyLevel level;
+    private final boolean isCertain;
+
+    /** @param isCertain see {@link Coordinator#certain} */
+    public WatchReads(Coordinator coordinator, MapDescriptor map, ConsistencyLevel level, boolean isCertain) {
+        this.context = isCertain ? coordinator.context().certain() : coordinator.context();
+        this.isCertain = isCertain;
+        this.map = map;
+        this.level = level;
+    }
+
+    /** Gets the result of one read, on any thread, and must not block. */
+    public interface Listener {
+        /** @param cell may be a tombstone or expired; null if the key has no cell */
+        void onRead(@Nullable Cell cell);
+
+        void onFailure(KvException reason);
+    }
+
+    /** By partition, the replicas that a read asks under a view. */
+    public IntFunction<Quorum> quorums(ClusterView present) {
+        ClusterView view = isCertain ? present.certain() : present;
+        return partition -> context.plans().ofRead(view, partition, level).quorum();
+    }
+
+    /**
+     * Reads the newest cell of a key without blocking.
+     *
+     * @param preferred the replica that is asked first, if it is alive and counts for the level
+     */
+    public void read(Key key, @Nullable NodeId preferred, Listener listener) {
+        long deadlineNanos = context.clock().monotonicNanos() + context.operationTimeoutNanos();
+        ReadOperation read = new ReadOperation(context, map, key, level, deadlineNanos);
+        read.returnDeadCells(preferred);
+        read.listen(() -> {
+            KvException failure = read.failureNow();
+            if (failure == null) {
+                listener.onRead(read.resultNow());
+            } else {
+                listener.onFailure(failure);
+            }
+        });
+        try {
+            read.start(false);
+        } catch (KvException e) {
+            read.fail(e);
+        }
+    }
+}

@@ -1,0 +1,133 @@
+package io.kvmesh.map;
+
+import io.kvmesh.api.CodecException;
+import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.api.EntryEvent;
+import io.kvmesh.api.EntryListener;
+import io.kvmesh.api.KeyRange;
+import io.kvmesh.api.KvWatch;
+import io.kvmesh.api.WatchOptions;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.KeyOrder;
+import io.kvmesh.model.KeySpan;
+import io.kvmesh.watch.Change;
+import io.kvmesh.watch.ChangeListener;
+import io.kvmesh.watch.WatchDriver;
+import io.kvmesh.watch.WatchSpec;
+import io.kvmesh.watch.WatchedKeys;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
+import java.util.Objects;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Starts the watches of one view of a map, and decodes their events. Immutable.
+ *
+ * @param reader null for an ordinary map
+ */
+record MapWatches<K>(MapState<K, ?> state, ConsistencyLevel level, WatchSpec.@Nullable Reader reader) {
+    private static final Logger LOG = LoggerFactory.getLogger(MapWatches.class);
+
+    WatchedKeys keysOf(K key) {
+        return WatchedKeys.of(state.key(key));
+    }
+
+    /** @throws IllegalArgumentException if the range ends before it begins */
+    WatchedKeys keysIn(KeyRange<K> range) {
+        Key from = range.from() == null ? KeySpan.ALL.from() : bound(range.from());
+        Key to = range.to() == null ? null : bound(range.to());
+        if (to != null && from.compareTo(to) > 0) {
+            throw new IllegalArgumentException("the watched range of map '" + state.name()
+                    + "' ends before it begins: the first key must not be the greater one");
+        }
+        return WatchedKeys.between(from, to);
+    }
+
+    private Key bound(K key) {
+        return KeyOrder.bound(state.key(key).userKey());
+    }
+
+    /** @param values decodes a cell that has a value */
+    <V> KvWatch watch(
+            WatchedKeys keys, WatchOptions options, Function<Cell, @Nullable V> values, EntryListener<K, V> listener) {
+        return watch(keys, options, state::decodeKey, values, listener);
+    }
+
+    /** The same for a listener that wants keys in another form. */
+    <T, V> KvWatch watch(
+            WatchedKeys keys,
+            WatchOptions options,
+            Function<Key, T> decodeKey,
+            Function<Cell, @Nullable V> values,
+            EntryListener<T, V> listener) {
+        Objects.requireNonNull(options, "options");
+        Objects.requireNonNull(listener, "listener");
+        return open(keys, options, false, new Decoding<>(state.name(), decodeKey, values, listener));
+    }
+
+    WatchDriver open(WatchedKeys keys, WatchOptions options, boolean isMirror, ChangeListener listener) {
+        state.requireForReads(level);
+        WatchSpec spec = new WatchSpec(
+                state.descriptor(),
+                keys,
+                level,
+                state.agreement().atomic(),
+                options,
+                reader,
+                isMirror,
+                state::requireOpen);
+        return state.watches().open(spec, listener);
+    }
+
+    private record Decoding<T, V>(
+            String map, Function<Key, T> keys, Function<Cell, @Nullable V> values, EntryListener<T, V> listener)
+            implements ChangeListener {
+        @Override
+        public void onChange(Change change) {
+            V value;
+            try {
+                value = change.hasValue() ? values.apply(change.cell()) : null;
+            } catch (CodecException e) {
+                LOG.warn("A watch of map '{}' passes over a value that cannot be decoded", map, e);
+                return;
+            }
+            long expiryMicros = change.expiryMicros();
+            listener.onEvent(new EntryEvent<>(
+                    change.kind(),
+                    keys.apply(change.key()),
+                    value,
+                    previousOf(change),
+                    change.cell().writtenVersion().toString(),
+                    expiryMicros == Cell.NEVER ? null : Instant.EPOCH.plus(expiryMicros, ChronoUnit.MICROS)));
+        }
+
+        private @Nullable V previousOf(Change change) {
+            Cell previous = change.previous();
+            try {
+                return previous == null ? null : values.apply(previous);
+            } catch (CodecException e) {
+                LOG.warn("A watch of map '{}' leaves out a previous value that cannot be decoded", map, e);
+                return null;
+            }
+        }
+
+        @Override
+        public void onProgress(String token) {
+            listener.onProgress(token);
+        }
+
+        @Override
+        public void onReset() {
+            listener.onReset();
+        }
+
+        @Override
+        public void onEnd(RuntimeException cause) {
+            listener.onEnd(cause);
+        }
+    }
+}

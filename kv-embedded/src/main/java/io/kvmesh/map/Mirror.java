@@ -1,0 +1,209 @@
+package io.kvmesh.map;
+
+import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.api.KeyRange;
+import io.kvmesh.api.KvMirror;
+import io.kvmesh.api.WatchOptions;
+import io.kvmesh.model.Key;
+import io.kvmesh.watch.Change;
+import io.kvmesh.watch.ChangeListener;
+import io.kvmesh.watch.WatchDriver;
+import java.time.Duration;
+import java.util.AbstractCollection;
+import java.util.AbstractMap;
+import java.util.AbstractSet;
+import java.util.Collection;
+import java.util.Collections;
+import java.util.Iterator;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.Spliterator;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BiPredicate;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The entries of a range in memory. Safe for any thread; only its watch writes.
+ *
+ * <p>After a reset it keeps its entries until the present ones are complete, and then drops those that did not come
+ * again. So readers never find it half empty.
+ */
+final class Mirror<K, V> extends AbstractMap<K, V> implements KvMirror<K, V> {
+    private final MapState<K, V> state;
+    private final Copy<K, V> copy;
+    private final WatchDriver watch;
+
+    /** @param load how many resets came before the entry */
+    private record Loaded<K, V>(Map.Entry<K, V> entry, int load) {}
+
+    private Mirror(MapState<K, V> state, Copy<K, V> copy, WatchDriver watch) {
+        this.state = state;
+        this.copy = copy;
+        this.watch = watch;
+    }
+
+    static <K, V> Mirror<K, V> open(
+            MapState<K, V> state, ConsistencyLevel level, KeyRange<K> range, BiPredicate<? super K, ? super V> filter) {
+        Copy<K, V> copy = new Copy<>(state, Objects.requireNonNull(filter, "filter"));
+        MapWatches<K> watches = new MapWatches<>(state, level, null);
+        WatchDriver watch = watches.open(
+                watches.keysIn(range), WatchOptions.DEFAULT.withPresent().withExpiry(), true, copy);
+        watch.awaitLoaded();
+        return new Mirror<>(state, copy, watch);
+    }
+
+    @Override
+    public @Nullable V get(Object key) {
+        Loaded<K, V> loaded = entries().get(state.keyOfObject(key));
+        return loaded == null ? null : loaded.entry.getValue();
+    }
+
+    @Override
+    public V getOrDefault(Object key, V defaultValue) {
+        V value = get(key);
+        return value == null ? defaultValue : value;
+    }
+
+    @Override
+    public boolean containsKey(Object key) {
+        return get(key) != null;
+    }
+
+    @Override
+    public @Nullable V remove(Object key) {
+        throw new UnsupportedOperationException("a mirror is read-only; write to its map");
+    }
+
+    @Override
+    public Set<Map.Entry<K, V>> entrySet() {
+        return Collections.unmodifiableSet(new AbstractSet<>() {
+            @Override
+            public Iterator<Map.Entry<K, V>> iterator() {
+                return entries().values().stream().map(Loaded::entry).iterator();
+            }
+
+            /** Promises no size, which could change during the walk. */
+            @Override
+            public Spliterator<Map.Entry<K, V>> spliterator() {
+                return entries().values().stream().map(Loaded::entry).spliterator();
+            }
+
+            @Override
+            public int size() {
+                return entries().size();
+            }
+        });
+    }
+
+    @Override
+    public Set<K> keySet() {
+        return Collections.unmodifiableSet(new AbstractSet<>() {
+            @Override
+            public Iterator<K> iterator() {
+                return entrySet().stream().map(Map.Entry::getKey).iterator();
+            }
+
+            @Override
+            public Spliterator<K> spliterator() {
+                return entrySet().stream().map(Map.Entry::getKey).spliterator();
+            }
+
+            @Override
+            public boolean contains(Object key) {
+                return containsKey(key);
+            }
+
+            @Override
+            public int size() {
+                return entries().size();
+            }
+        });
+    }
+
+    @Override
+    public Collection<V> values() {
+        return Collections.unmodifiableCollection(new AbstractCollection<>() {
+            @Override
+            public Iterator<V> iterator() {
+                return entrySet().stream().map(Map.Entry::getValue).iterator();
+            }
+
+            @Override
+            public Spliterator<V> spliterator() {
+                return entrySet().stream().map(Map.Entry::getValue).spliterator();
+            }
+
+            @Override
+            public int size() {
+                return entries().size();
+            }
+        });
+    }
+
+    private Map<Key, Loaded<K, V>> entries() {
+        watch.requireRunning();
+        return copy.entries;
+    }
+
+    @Override
+    public boolean awaitCurrent(Duration timeout) {
+        return watch.awaitCurrent(timeout);
+    }
+
+    @Override
+    public void close() {
+        watch.close();
+        copy.entries.clear();
+    }
+
+    /** The listener of the watch. */
+    private static final class Copy<K, V> implements ChangeListener {
+        final Map<Key, Loaded<K, V>> entries = new ConcurrentHashMap<>();
+        private final MapState<K, V> state;
+        private final BiPredicate<? super K, ? super V> filter;
+        private int load;
+        private boolean isReloading;
+
+        Copy(MapState<K, V> state, BiPredicate<? super K, ? super V> filter) {
+            this.state = state;
+            this.filter = filter;
+        }
+
+        /** If the codec or the filter throws, the key is left out rather than kept with an outdated value. */
+        @Override
+        public void onChange(Change change) {
+            Loaded<K, V> next = null;
+            try {
+                V value = change.hasValue() ? state.found(change.cell()) : null;
+                K key = state.decodeKey(change.key());
+                next = value != null && filter.test(key, value) ? new Loaded<>(Map.entry(key, value), load) : null;
+            } finally {
+                if (next == null) {
+                    entries.remove(change.key());
+                } else {
+                    entries.put(change.key(), next);
+                }
+            }
+        }
+
+        @Override
+        public void onProgress(String token) {
+            if (isReloading) {
+                isReloading = false;
+                entries.values().removeIf(loaded -> loaded.load != load);
+            }
+        }
+
+        @Override
+        public void onReset() {
+            load++;
+            isReloading = true;
+        }
+
+        @Override
+        public void onEnd(RuntimeException cause) {
+            entries.clear();
+        }
+    }
+}

@@ -1,0 +1,452 @@
+package io.kvmesh.watch;
+
+import io.kvmesh.api.CorruptDataException;
+import io.kvmesh.api.KvException;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.Version;
+import io.kvmesh.replica.Sweeper;
+import io.kvmesh.storage.CellCursor;
+import io.kvmesh.storage.MapRules;
+import io.kvmesh.storage.StorageEngine;
+import io.kvmesh.storage.StoreRule;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BiConsumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Notes each cell that this replica stores in one map, for the watches of all members. Guarded by its own monitor,
+ * under which it calls nothing that waits.
+ *
+ * <p>The feed keeps no state for a watch but its waiting request. A write adds a notice and hands the waiting requests
+ * that match to another thread, so it does the same work however slow a watch is.
+ */
+final class ChangeFeed {
+    /** The feed ends so long after the last request. The same holds for previous cells and for expiries. */
+    static final long LINGER_NANOS = TimeUnit.MINUTES.toNanos(1);
+
+    /** A watch replaces its waiting request each second, unless it has ended. */
+    private static final long WAIT_NANOS_MAX = TimeUnit.SECONDS.toNanos(5);
+
+    private static final int WAITING_MAX = 1 << 16;
+
+    /** Writers wait for the monitor while a reply is collected, so one reply looks at no more notices. */
+    private static final int LOOKED_AT_MAX = 4_096;
+
+    private static final int EXPIRIES_AT_ONCE = 4_096;
+
+    private final MapDescriptor map;
+    private final long run;
+    private final StorageEngine engine;
+    private final MapRules rules;
+    private final Sweeper sweeper;
+    private final BiConsumer<ChangeFeed, Waiting> onMatch;
+    private final NoticeLog log = new NoticeLog();
+    private final Map<Asker, Waiting> waiting = new LinkedHashMap<>();
+    private final Map<Key, List<Waiting>> waitingForKey = new HashMap<>();
+    private final List<Waiting> waitingForRange = new ArrayList<>();
+
+    /** Held while the rule is changed, which waits for the engine's append lock. */
+    private final Object tapLock = new Object();
+
+    private volatile @Nullable Tap tap;
+    private @Nullable ExpiryQueue expiries;
+    private Sweeper.@Nullable Walk walk;
+    private long askedNanos;
+    private long previousAskedNanos;
+    private long expiryAskedNanos;
+    private volatile boolean closed;
+
+    private record Asker(NodeId member, long watch) {}
+
+    /** A request that waits for a notice. None between its position and {@link #firstMatch} matches it. */
+    static final class Waiting {
+        final NodeId member;
+        final ChangeRequest request;
+        final long sinceNanos;
+        long firstMatch;
+
+        Waiting(NodeId member, ChangeRequest request, long sinceNanos) {
+            this.member = member;
+            this.request = request;
+            this.sinceNanos = sinceNanos;
+            this.firstMatch = request.position();
+        }
+
+        private Asker asker() {
+            return new Asker(member, request.subject().watch());
+        }
+    }
+
+    /** @param onMatch gets each request that is to be answered, under the monitor and maybe in a writing thread */
+    ChangeFeed(
+            MapDescriptor map,
+            long run,
+            StorageEngine engine,
+            Sweeper sweeper,
+            long nowNanos,
+            BiConsumer<ChangeFeed, Waiting> onMatch) {
+        this.askedNanos = nowNanos;
+        this.map = map;
+        this.run = run;
+        this.engine = engine;
+        this.rules = engine.rules(map.id());
+        this.sweeper = sweeper;
+        this.onMatch = onMatch;
+    }
+
+    MapDescriptor map() {
+        return map;
+    }
+
+    long run() {
+        return run;
+    }
+
+    /**
+     * Takes a request, and passes it on now or when a notice matches it.
+     *
+     * @return false if the feed has ended
+     */
+    boolean take(NodeId member, ChangeRequest request, long nowNanos) {
+        Tap present = tap;
+        if (present == null || (request.wantsPrevious() && !present.withPrevious)) {
+            retap(request.wantsPrevious(), nowNanos);
+        }
+        Waiting next = new Waiting(member, request, nowNanos);
+        synchronized (this) {
+            if (closed) {
+                return false;
+            }
+            noteWants(request, nowNanos);
+            Waiting before = waiting.get(next.asker());
+            if (before != null && before.request.number() > request.number()) {
+                return true;
+            }
+            boolean isOfThisRun = request.run() == run;
+            if (before != null) {
+                unpark(before);
+                if (isOfThisRun && before.request.position() == request.position()) {
+                    next.firstMatch = log.end();
+                }
+            }
+            if (request.kind() == ChangeRequest.Kind.WAIT && isOfThisRun && skipToEnd(next)) {
+                park(next);
+            } else {
+                onMatch.accept(this, next);
+            }
+        }
+        return true;
+    }
+
+    private void noteWants(ChangeRequest request, long nowNanos) {
+        askedNanos = nowNanos;
+        if (request.wantsPrevious()) {
+            previousAskedNanos = nowNanos;
+        }
+        if (!request.subject().wantsExpiry()) {
+            return;
+        }
+        expiryAskedNanos = nowNanos;
+        ChangeRequest.Listing listing = request.listing();
+        if (expiries == null) {
+            expiries = new ExpiryQueue(request.recentMicros(), ExpiryQueue.KEYS_MAX);
+        } else if (listing != null && listing.next() == null && listing.sinceMicros() != Long.MIN_VALUE) {
+            // The watch has missed notices, and a listing by timestamps does not show old values that have expired.
+            expiries.rewind(request.recentMicros());
+        }
+    }
+
+    /** Passes the notices that do not match a request, and returns whether those are all. */
+    private boolean skipToEnd(Waiting asked) {
+        long last = Math.min(log.end(), asked.firstMatch + LOOKED_AT_MAX);
+        while (asked.firstMatch >= log.first()
+                && asked.firstMatch < last
+                && !asked.request.matches(log.get(asked.firstMatch))) {
+            asked.firstMatch++;
+        }
+        return asked.firstMatch == log.end();
+    }
+
+    /** Beyond the bound a request is dropped, and its watch learns of changes by its poll each second. */
+    private void park(Waiting asked) {
+        if (waiting.size() >= WAITING_MAX) {
+            return;
+        }
+        waiting.put(asked.asker(), asked);
+        WatchedKeys keys = asked.request.subject().keys();
+        if (keys.isSingle()) {
+            waitingForKey
+                    .computeIfAbsent(keys.from(), key -> new ArrayList<>(1))
+                    .add(asked);
+        } else {
+            waitingForRange.add(asked);
+        }
+    }
+
+    private void unpark(Waiting asked) {
+        waiting.remove(asked.asker());
+        WatchedKeys keys = asked.request.subject().keys();
+        List<Waiting> list = keys.isSingle() ? Objects.requireNonNull(waitingForKey.get(keys.from())) : waitingForRange;
+        list.remove(list.lastIndexOf(asked));
+        if (list.isEmpty() && keys.isSingle()) {
+            waitingForKey.remove(keys.from());
+        }
+    }
+
+    /** The reply to a request for notices. */
+    synchronized ChangeReply collect(Waiting asked) {
+        ChangeRequest request = asked.request;
+        long position = asked.firstMatch;
+        long droppedMicros = ChangeReply.NONE_DROPPED;
+        if (request.run() != run || position > log.end()) {
+            position = log.end();
+        } else if (position < log.first()) {
+            droppedMicros = log.droppedMicrosMin(position);
+            position = log.end();
+        }
+        List<Notice> notices = new ArrayList<>();
+        long last = Math.min(log.end(), position + LOOKED_AT_MAX);
+        int bytes = 0;
+        while (position < last && notices.size() < ChangeReply.NOTICES_MAX && bytes < ChangeReply.BYTES_MAX) {
+            Notice notice = log.get(position++);
+            if (request.matches(notice)) {
+                Notice trimmed = notice.trimmedFor(request);
+                notices.add(trimmed);
+                bytes += trimmed.bytes();
+            }
+        }
+        return new ChangeReply(
+                request.subject().watch(),
+                request.number(),
+                ChangeReply.Status.SERVED,
+                run,
+                position,
+                log.end(),
+                droppedMicros,
+                notices,
+                null,
+                null);
+    }
+
+    private synchronized void onStored(Key key, Cell stored, int flags, @Nullable Cell previous) {
+        long expiredMicros =
+                expiries == null || (flags & Notice.VOTE) == 0 ? Cell.NEVER : expiries.onStored(key, stored);
+        if (expiries != null && (flags & Notice.VOTE) == 0 && stored.expiryMicros() != Cell.NEVER) {
+            expiries.offer(key, stored.writtenVersion(), stored.expiryMicros());
+        }
+        add(Notice.of(key, stored, flags, previous, expiredMicros));
+    }
+
+    private void add(Notice notice) {
+        log.add(notice);
+        wake(waitingForRange, notice);
+        List<Waiting> ofKey = waitingForKey.isEmpty() ? null : waitingForKey.get(notice.key());
+        if (ofKey != null) {
+            wake(ofKey, notice);
+        }
+    }
+
+    private void wake(List<Waiting> list, Notice notice) {
+        for (int i = list.size() - 1; i >= 0; i--) {
+            Waiting asked = list.get(i);
+            if (asked.request.matches(notice)) {
+                unpark(asked);
+                asked.firstMatch = log.end() - 1;
+                onMatch.accept(this, asked);
+            }
+        }
+    }
+
+    /** Stops what no watch has asked for lately, and ends the feed if that is all. Returns whether it goes on. */
+    boolean tend(long nowNanos) {
+        boolean dropsPrevious;
+        synchronized (this) {
+            closed |= nowNanos - askedNanos > LINGER_NANOS;
+            List.copyOf(waiting.values()).stream()
+                    .filter(asked -> nowNanos - asked.sinceNanos > WAIT_NANOS_MAX)
+                    .forEach(this::unpark);
+            if (nowNanos - expiryAskedNanos > LINGER_NANOS) {
+                stopExpiries();
+            }
+            dropsPrevious = nowNanos - previousAskedNanos > LINGER_NANOS;
+        }
+        Tap present = tap;
+        if (!closed && dropsPrevious && present != null && present.withPrevious) {
+            retap(false, nowNanos);
+        }
+        return !closed;
+    }
+
+    /** Adds the new rule before it removes the old one, so that no write passes neither. */
+    private void retap(boolean withPrevious, long nowNanos) {
+        synchronized (tapLock) {
+            Tap before = tap;
+            boolean keepsPrevious;
+            synchronized (this) {
+                previousAskedNanos = withPrevious ? nowNanos : previousAskedNanos;
+                keepsPrevious = before != null && before.withPrevious && nowNanos - previousAskedNanos <= LINGER_NANOS;
+            }
+            if (closed || keepsPrevious || (before != null && before.withPrevious == withPrevious)) {
+                return;
+            }
+            Tap next = new Tap(withPrevious);
+            rules.add(next);
+            tap = next;
+            if (before != null) {
+                rules.remove(before);
+            }
+        }
+    }
+
+    void close() {
+        synchronized (tapLock) {
+            synchronized (this) {
+                closed = true;
+                stopExpiries();
+            }
+            Tap present = tap;
+            if (present != null) {
+                rules.remove(present);
+            }
+        }
+    }
+
+    private void stopExpiries() {
+        expiries = null;
+        if (walk != null) {
+            walk.cancel();
+            walk = null;
+        }
+    }
+
+    /** Adds a notice for each value that has expired, and returns whether more are due. May read the disk. */
+    boolean noticeExpiries(long nowMicros) {
+        for (int i = 0; i < EXPIRIES_AT_ONCE; i++) {
+            ExpiryQueue.Expired expired = nextExpired(nowMicros);
+            if (expired == null) {
+                return false;
+            }
+            noticeExpiry(expired, nowMicros);
+        }
+        return true;
+    }
+
+    private synchronized ExpiryQueue.@Nullable Expired nextExpired(long nowMicros) {
+        ExpiryQueue queue = expiries;
+        if (queue == null) {
+            return null;
+        }
+        if (walk == null && queue.needsWalk(nowMicros)) {
+            walk = sweeper.walk(map.id(), Sweeper.Pace.BACKGROUND, 0, new Collector(queue, queue.beginWalk()));
+        }
+        return queue.poll(nowMicros);
+    }
+
+    private void noticeExpiry(ExpiryQueue.Expired expired, long nowMicros) {
+        Key key = expired.key();
+        Cell cell;
+        try {
+            cell = engine.read(map.id(), key);
+        } catch (CorruptDataException reportedByTheEngine) {
+            // The watch reads the key in any case.
+            cell = null;
+        }
+        boolean hasValue = cell != null && !cell.isTombstone();
+        // Compaction turns an expired value into a tombstone of the same timestamp.
+        boolean isDeleted = cell != null
+                && !hasValue
+                && cell.version().timestampMicros() != expired.version().timestampMicros();
+        Tap present = tap;
+        synchronized (this) {
+            if (cell != null && cell.isLive(nowMicros)) {
+                if (expiries != null && cell.expiryMicros() != Cell.NEVER) {
+                    expiries.offer(key, cell.writtenVersion(), cell.expiryMicros());
+                }
+            } else if (!isDeleted || Version.of(cell).timestampMicros() >= expired.expiryMicros()) {
+                boolean withPrevious = hasValue && present != null && present.withPrevious;
+                int flags = withPrevious ? Notice.EXPIRY | Notice.HAS_PREVIOUS : Notice.EXPIRY;
+                add(new Notice(
+                        key, expired.version(), flags, null, withPrevious ? cell : null, expired.expiryMicros()));
+            }
+        }
+    }
+
+    /** The rule by which the engine shows each stored cell. */
+    private final class Tap implements StoreRule {
+        final boolean withPrevious;
+
+        Tap(boolean withPrevious) {
+            this.withPrevious = withPrevious;
+        }
+
+        @Override
+        public boolean needsPresent() {
+            return withPrevious;
+        }
+
+        @Override
+        public void after(Key key, @Nullable Cell present, Cell stored, boolean isCopy) {
+            Version newest = newestVersion(key);
+            if (isCopy && newest.isNewerThan(stored.version())) {
+                return;
+            }
+            // A replica that gets a copy may have missed any number of cells before it.
+            boolean hasPrevious = withPrevious && !isCopy;
+            int flags = (newest.equals(stored.version()) ? Notice.VOTE : 0)
+                    | (hasPrevious ? Notice.HAS_PREVIOUS : 0)
+                    | (isCopy ? Notice.COPY : 0)
+                    | (stored.writtenVersion().equals(stored.version()) ? 0 : Notice.RENEWAL);
+            onStored(key, stored, flags, hasPrevious ? present : null);
+        }
+
+        /** {@link Version#NONE} if only the disk can tell. Then the watch reads the key. */
+        private Version newestVersion(Key key) {
+            try {
+                Version newest = engine.readVersionResident(map.id(), key);
+                return newest == null || StorageEngine.needsDisk(newest) ? Version.NONE : newest;
+            } catch (KvException reportedToTheWriter) {
+                return Version.NONE;
+            }
+        }
+    }
+
+    /** Fills the queue of expiries from a walk over the map. */
+    private final class Collector implements Sweeper.Visitor {
+        private final ExpiryQueue queue;
+        private final long sinceMicros;
+
+        Collector(ExpiryQueue queue, long sinceMicros) {
+            this.queue = queue;
+            this.sinceMicros = sinceMicros;
+        }
+
+        @Override
+        public void visit(CellCursor cursor) {
+            long expiryMicros = cursor.expiryMicros();
+            if (expiryMicros != Cell.NEVER && expiryMicros >= sinceMicros) {
+                Key key = cursor.key();
+                synchronized (ChangeFeed.this) {
+                    queue.offer(key, cursor.version(), expiryMicros);
+                }
+            }
+        }
+
+        @Override
+        public void onEnd() {
+            synchronized (ChangeFeed.this) {
+                if (queue.equals(expiries)) {
+                    walk = null;
+                }
+            }
+        }
+    }
+}

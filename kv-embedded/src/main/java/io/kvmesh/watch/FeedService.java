@@ -1,0 +1,335 @@
+package io.kvmesh.watch;
+
+import io.kvmesh.api.KvException;
+import io.kvmesh.api.StoreClosedException;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.HybridClock;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.KeySpan;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.MapId;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.Version;
+import io.kvmesh.replica.RingFence;
+import io.kvmesh.replica.Sweeper;
+import io.kvmesh.runtime.Clock;
+import io.kvmesh.runtime.Job;
+import io.kvmesh.runtime.Lane;
+import io.kvmesh.runtime.Scheduler;
+import io.kvmesh.storage.CellCursor;
+import io.kvmesh.storage.StorageEngine;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.concurrent.ConcurrentSkipListMap;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BiConsumer;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Answers the requests of watches on a replica. Safe for any thread.
+ *
+ * <ol>
+ *   <li>The first request for a map starts its {@link ChangeFeed}, and the job that ends idle feeds.
+ *   <li>Replies are made on {@link Lane#READ}, never in a writing thread.
+ *   <li>A request is served only if the {@link RingFence} would admit a read of its keys. So a reply shows, together
+ *       with the replies before, every write that such a read would find here.
+ * </ol>
+ */
+final class FeedService {
+    private static final Logger LOG = LoggerFactory.getLogger(FeedService.class);
+    private static final long TEND_NANOS = TimeUnit.SECONDS.toNanos(1);
+    private static final long EXPIRY_LOOK_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
+
+    /** A page of a listing may end, also without a key, after so many cells or so much time. */
+    private static final int PAGE_CELLS_MAX = 16_384;
+
+    private static final long PAGE_NANOS_MAX = TimeUnit.MILLISECONDS.toNanos(20);
+
+    private final StorageEngine engine;
+    private final RingFence fence;
+    private final Scheduler scheduler;
+    private final Clock clock;
+    private final HybridClock hlc;
+    private final BiConsumer<NodeId, ChangeReply> replies;
+    private final Sweeper sweeper;
+    private final Map<MapId, ChangeFeed> feeds = new ConcurrentSkipListMap<>();
+
+    // Guarded by the monitor.
+    private @Nullable Job tending;
+    private long lastRun;
+
+    FeedService(
+            StorageEngine engine,
+            RingFence fence,
+            Scheduler scheduler,
+            Clock clock,
+            HybridClock hlc,
+            BiConsumer<NodeId, ChangeReply> replies) {
+        this.engine = engine;
+        this.fence = fence;
+        this.scheduler = scheduler;
+        this.clock = clock;
+        this.hlc = hlc;
+        this.replies = replies;
+        this.sweeper = new Sweeper("looking for expiring keys", engine, scheduler, clock);
+    }
+
+    int feedCount() {
+        return feeds.size();
+    }
+
+    /** Takes a request without blocking. A request that finds a lane full is dropped, and its watch repeats it. */
+    void onRequest(NodeId from, ChangeRequest request) {
+        MapDescriptor map = request.subject().map();
+        try {
+            MapDescriptor stored = engine.map(map.id());
+            if (stored == null) {
+                // Creating a map syncs a file.
+                scheduler.offer(Lane.FLUSH, () -> createMap(from, request));
+            } else if (!stored.equals(map)) {
+                refuse(from, request);
+            } else if (engine.droppedMaps().contains(map.id())) {
+                ChangeReply.Status status =
+                        isAdmitted(request) ? ChangeReply.Status.DROPPED : ChangeReply.Status.REFUSED;
+                replies.accept(from, ChangeReply.of(request, status));
+            } else {
+                take(from, request);
+            }
+        } catch (KvException e) {
+            refuse(from, request, e);
+        }
+    }
+
+    private void take(NodeId from, ChangeRequest request) {
+        MapDescriptor map = request.subject().map();
+        ChangeFeed feed = feeds.get(map.id());
+        while (feed == null || !feed.map().equals(map) || !feed.take(from, request, clock.monotonicNanos())) {
+            feed = replaceFeed(map, feed);
+        }
+    }
+
+    private void createMap(NodeId from, ChangeRequest request) {
+        try {
+            engine.createMap(request.subject().map());
+        } catch (KvException e) {
+            refuse(from, request, e);
+            return;
+        }
+        onRequest(from, request);
+    }
+
+    /** Starts a feed in the place of one that has ended, unless another thread has done so. */
+    private synchronized ChangeFeed replaceFeed(MapDescriptor map, @Nullable ChangeFeed ended) {
+        ChangeFeed present = feeds.get(map.id());
+        if (present != null && !present.equals(ended)) {
+            return present;
+        }
+        if (present != null) {
+            present.close();
+        }
+        // The wall clock tells runs apart that a restored backup has given one generation.
+        lastRun = Math.max(lastRun + 1, clock.wallMicros());
+        long run = (lastRun + engine.generation() * 0x9E3779B97F4A7C15L) << 1 | 1;
+        ChangeFeed feed = new ChangeFeed(map, run, engine, sweeper, clock.monotonicNanos(), this::answerSoon);
+        feeds.put(map.id(), feed);
+        if (tending == null) {
+            tending = scheduler.job(Lane.READ, "tending change feeds", TEND_NANOS, this::tend);
+        }
+        tending.runAfter(EXPIRY_LOOK_NANOS);
+        return feed;
+    }
+
+    private void answerSoon(ChangeFeed feed, ChangeFeed.Waiting asked) {
+        scheduler.offer(Lane.READ, () -> answer(feed, asked));
+    }
+
+    /** The fence is asked afterwards too: meanwhile partitions may have been dropped, or a stream may have begun. */
+    private void answer(ChangeFeed feed, ChangeFeed.Waiting asked) {
+        ChangeRequest request = asked.request;
+        ChangeReply reply;
+        try {
+            reply = isAdmitted(request) ? serve(feed, asked) : null;
+            if (reply != null) {
+                // As a read does, so that a power loss takes back no event.
+                reply.notices()
+                        .forEach(notice -> engine.unsynced().sync(feed.map().id(), notice.key()));
+            }
+        } catch (KvException e) {
+            refuse(asked.member, request, e);
+            return;
+        }
+        if (reply != null && isAdmitted(request)) {
+            replies.accept(asked.member, reply);
+        } else {
+            refuse(asked.member, request);
+        }
+    }
+
+    private ChangeReply serve(ChangeFeed feed, ChangeFeed.Waiting asked) {
+        ChangeRequest request = asked.request;
+        ChangeRequest.Listing listing = request.listing();
+        if (listing != null && request.run() == feed.run()) {
+            return listing.next() == null ? list(request, listing).with(clearings(request)) : list(request, listing);
+        }
+        ChangeReply reply = feed.collect(asked);
+        return request.kind() == ChangeRequest.Kind.WAIT && request.run() == feed.run()
+                ? reply
+                : reply.with(clearings(request));
+    }
+
+    private boolean isAdmitted(ChangeRequest request) {
+        WatchedKeys keys = request.subject().keys();
+        if (keys.firstPartition() >= engine.partitions()) {
+            return false;
+        }
+        // In the state that the watch knows, one partition stands for all.
+        RingFence.Verdict verdict = keys.isSingle() || fence.epoch().equals(request.epoch())
+                ? fence.admitRead(keys.firstPartition(), request.epoch())
+                : fence.admitRead(KeySpan.ALL, request.epoch());
+        return verdict == RingFence.Verdict.SERVED;
+    }
+
+    /** The partition tombstones of the watched keys; null if the watch knows them. They pass no rule of the map. */
+    private ChangeReply.@Nullable Cleared clearings(ChangeRequest request) {
+        WatchedKeys keys = request.subject().keys();
+        SortedMap<Integer, Version> until = new TreeMap<>();
+        long digest = 0;
+        for (int partition = keys.firstPartition(); partition <= keys.lastPartition(engine.partitions()); partition++) {
+            Version cleared = engine.clearedUntil(request.subject().map().id(), partition);
+            if (cleared != null) {
+                until.put(partition, cleared);
+                digest = (digest + partition) * 0x9E3779B97F4A7C15L + cleared.timestampMicros();
+            }
+        }
+        return digest == request.clearingsDigest() ? null : new ChangeReply.Cleared(digest, until);
+    }
+
+    private ChangeReply list(ChangeRequest request, ChangeRequest.Listing listing) {
+        WatchedKeys keys = request.subject().keys();
+        Page page = new Page(request, listing.sinceMicros());
+        int last = keys.lastPartition(engine.partitions());
+        Key next = listing.next() == null ? keys.startIn(keys.firstPartition()) : listing.next();
+        while (next != null && next.partition() <= last) {
+            int partition = next.partition();
+            Key rest = page.fill(next, keys.endIn(partition));
+            next = rest != null || partition == last ? rest : keys.startIn(partition + 1);
+            if (page.isFull() || clock.monotonicNanos() - page.beganNanos > PAGE_NANOS_MAX) {
+                break;
+            }
+        }
+        return new ChangeReply(
+                request.subject().watch(),
+                request.number(),
+                ChangeReply.Status.SERVED,
+                request.run(),
+                request.position(),
+                request.position(),
+                ChangeReply.NONE_DROPPED,
+                page.notices,
+                null,
+                next == null || next.partition() > last ? null : next);
+    }
+
+    /** One page of a listing. Confined to one thread. */
+    private final class Page {
+        final List<Notice> notices = new ArrayList<>();
+        final long beganNanos = clock.monotonicNanos();
+        private final long nowMicros = hlc.nowMicros();
+        private final boolean isDamaged = !engine.damages().all().isEmpty();
+        private final ChangeRequest request;
+        private final long sinceMicros;
+        private int cells;
+        private int bytes;
+
+        Page(ChangeRequest request, long sinceMicros) {
+            this.request = request;
+            this.sinceMicros = sinceMicros;
+        }
+
+        boolean isFull() {
+            return notices.size() >= ChangeReply.NOTICES_MAX
+                    || bytes >= ChangeReply.BYTES_MAX
+                    || cells >= PAGE_CELLS_MAX;
+        }
+
+        /** Adds the cells between two keys. Returns the first key that has found no room; null if all have. */
+        @Nullable
+        Key fill(Key from, @Nullable Key to) {
+            if (to != null && from.compareTo(to) >= 0) {
+                return null;
+            }
+            MapId map = request.subject().map().id();
+            // Only a plain scan refuses keys that a lost table may hide, and only the other one skips old tables.
+            try (CellCursor cursor =
+                    isDamaged ? engine.scan(map, from, to) : engine.scanDespiteLosses(map, from, to, sinceMicros)) {
+                while (cursor.next()) {
+                    if (isFull()) {
+                        return cursor.key();
+                    }
+                    cells++;
+                    if (isWanted(cursor)) {
+                        Notice notice = Notice.of(cursor.key(), cursor.cell(), Notice.VOTE, null, Cell.NEVER)
+                                .trimmedFor(request);
+                        notices.add(notice);
+                        bytes += notice.bytes();
+                    }
+                }
+            }
+            return null;
+        }
+
+        /** Among the present entries a recent tombstone counts too, since its write may still be under way. */
+        private boolean isWanted(CellCursor cursor) {
+            long micros = cursor.version().timestampMicros();
+            if (sinceMicros == Long.MIN_VALUE) {
+                return cursor.isLive(nowMicros) || micros >= request.recentMicros();
+            }
+            return micros >= sinceMicros;
+        }
+    }
+
+    private long tend() {
+        long pauseNanos = Job.WHEN_ASKED;
+        try {
+            for (ChangeFeed feed : feeds.values()) {
+                pauseNanos = Math.min(pauseNanos, tend(feed));
+            }
+        } catch (StoreClosedException e) {
+            LOG.debug("Change feeds end with their store", e);
+            return Job.WHEN_ASKED;
+        }
+        return pauseNanos;
+    }
+
+    /** Returns when to look at the feed again. */
+    private long tend(ChangeFeed feed) {
+        MapId map = feed.map().id();
+        if (engine.droppedMaps().contains(map)
+                || !feed.map().equals(engine.map(map))
+                || !feed.tend(clock.monotonicNanos())) {
+            feed.close();
+            feeds.remove(map, feed);
+            return Job.WHEN_ASKED;
+        }
+        // A watch that begins to ask for expiries does not wake the job.
+        return feed.noticeExpiries(hlc.nowMicros()) ? 0 : EXPIRY_LOOK_NANOS;
+    }
+
+    private void refuse(NodeId from, ChangeRequest request, KvException reason) {
+        LOG.debug(
+                "A request of {} for changes of map '{}' has failed",
+                from,
+                request.subject().map().name(),
+                reason);
+        refuse(from, request);
+    }
+
+    private void refuse(NodeId from, ChangeRequest request) {
+        replies.accept(from, ChangeReply.of(request, ChangeReply.Status.REFUSED));
+    }
+}

@@ -1,0 +1,94 @@
+package io.kvmesh.watch;
+
+import java.util.ArrayList;
+import java.util.List;
+
+/** The last notices of a feed, each at a position that counts up from 0. Not safe for several threads. */
+final class NoticeLog {
+    static final int NOTICES_MAX = 1 << 16;
+    private static final long BYTES_MAX = 16L << 20;
+
+    /** Dropped notices are remembered in blocks of at least so many. */
+    private static final int BLOCK_NOTICES = 1_024;
+
+    private static final int BLOCKS_MAX = 1_024;
+
+    /** Its length is a power of two, and grows with the notices. */
+    private Notice[] ring = new Notice[64];
+
+    private long first;
+    private long end;
+    private long bytes;
+    private List<Block> dropped = new ArrayList<>();
+
+    /** The dropped notices up to a position, from the end of the block before. */
+    private record Block(long end, long microsMin) {}
+
+    long first() {
+        return first;
+    }
+
+    long end() {
+        return end;
+    }
+
+    Notice get(long position) {
+        return ring[indexOf(position, ring)];
+    }
+
+    void add(Notice notice) {
+        while (first < end && (end - first == NOTICES_MAX || bytes + notice.bytes() > BYTES_MAX)) {
+            dropFirst();
+        }
+        if (end - first == ring.length) {
+            Notice[] larger = new Notice[2 * ring.length];
+            for (long position = first; position < end; position++) {
+                larger[indexOf(position, larger)] = get(position);
+            }
+            ring = larger;
+        }
+        ring[indexOf(end++, ring)] = notice;
+        bytes += notice.bytes();
+    }
+
+    /** A timestamp that is not above those of the dropped writes from a position on. */
+    long droppedMicrosMin(long position) {
+        long micros = Long.MAX_VALUE - 1;
+        for (int i = dropped.size() - 1; i >= 0 && dropped.get(i).end > position; i--) {
+            micros = Math.min(micros, dropped.get(i).microsMin);
+        }
+        return micros;
+    }
+
+    private void dropFirst() {
+        Notice notice = get(first);
+        // Renewals and expiries have the timestamps of writes that were noticed in their time.
+        long micros = notice.is(Notice.RENEWAL | Notice.EXPIRY)
+                ? Long.MAX_VALUE
+                : notice.version().timestampMicros();
+        if (first % BLOCK_NOTICES == 0) {
+            halveIfFull();
+            dropped.add(new Block(first + BLOCK_NOTICES, micros));
+        } else if (micros < dropped.get(dropped.size() - 1).microsMin) {
+            dropped.set(dropped.size() - 1, new Block(dropped.get(dropped.size() - 1).end, micros));
+        }
+        bytes -= notice.bytes();
+        ring[indexOf(first++, ring)] = null;
+    }
+
+    private void halveIfFull() {
+        if (dropped.size() < BLOCKS_MAX) {
+            return;
+        }
+        List<Block> halved = new ArrayList<>();
+        for (int i = 0; i < BLOCKS_MAX; i += 2) {
+            Block second = dropped.get(i + 1);
+            halved.add(new Block(second.end, Math.min(dropped.get(i).microsMin, second.microsMin)));
+        }
+        dropped = halved;
+    }
+
+    private static int indexOf(long position, Notice[] ring) {
+        return (int) position & (ring.length - 1);
+    }
+}

@@ -1,0 +1,124 @@
+package io.kvmesh.watch;
+
+import io.kvmesh.membership.ClusterView;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.RingEpoch;
+import io.kvmesh.protocol.Quorum;
+import java.util.ArrayList;
+import java.util.BitSet;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.function.IntFunction;
+import java.util.function.Predicate;
+import java.util.stream.IntStream;
+
+/** The replicas and quorums of the watched partitions under one view of the cluster. Immutable. */
+final class Placement {
+    private final RingEpoch epoch;
+    private final int firstPartition;
+    private final List<Quorum> byPartition = new ArrayList<>();
+    private final List<Quorum> distinct = new ArrayList<>();
+    private final SortedMap<NodeId, Role> roles = new TreeMap<>();
+    private final BitSet all = new BitSet();
+    private final BitSet remote = new BitSet();
+    private final NodeId self;
+
+    /** What one replica is to a watch. Does not change after the placement is made. */
+    static final class Role {
+        /** The partitions for whose quorums the replica counts. */
+        final BitSet votes = new BitSet();
+
+        /** The partitions that it stores. */
+        final BitSet holds = new BitSet();
+
+        /** Whether a change of the ring is streaming partitions to it. */
+        boolean isGaining;
+
+        boolean isAlive;
+
+        static boolean hasGrown(BitSet before, BitSet now) {
+            BitSet added = (BitSet) now.clone();
+            added.andNot(before);
+            return !added.isEmpty();
+        }
+    }
+
+    Placement(ClusterView view, WatchedKeys keys, IntFunction<Quorum> quorums) {
+        this.self = view.self();
+        this.firstPartition = keys.firstPartition();
+        this.epoch = view.epoch();
+        int last = keys.lastPartition(view.ring().partitions());
+        Map<List<Object>, Quorum> known = new HashMap<>();
+        for (int partition = firstPartition; partition <= last; partition++) {
+            Quorum quorum = quorums.apply(partition);
+            if (known.putIfAbsent(shapeOf(quorum), quorum) == null) {
+                distinct.add(quorum);
+            }
+            byPartition.add(quorum);
+            for (NodeId voter : quorum.list(quorum.voters())) {
+                roles.computeIfAbsent(voter, absent -> new Role()).votes.set(partition);
+            }
+            all.set(partition);
+            remote.set(partition, (quorum.bit(self) & quorum.voters()) == 0);
+        }
+        roles.forEach((node, role) -> role.isAlive = view.isAlive(node));
+        all.stream().forEach(partition -> noteHolders(view, partition));
+    }
+
+    private void noteHolders(ClusterView view, int partition) {
+        for (NodeId holder : view.replicas(partition)) {
+            Role role = roles.get(holder);
+            if (role != null) {
+                role.holds.set(partition);
+                role.isGaining |= !view.ring().replicasOf(partition).contains(holder);
+            }
+        }
+    }
+
+    private static List<Object> shapeOf(Quorum quorum) {
+        return List.of(quorum.replicas(), quorum.groups());
+    }
+
+    RingEpoch epoch() {
+        return epoch;
+    }
+
+    /** The replicas that count for some partition, ordered by identity. */
+    SortedMap<NodeId, Role> roles() {
+        return roles;
+    }
+
+    /** Of a watched partition. */
+    Quorum quorumOf(int partition) {
+        return byPartition.get(partition - firstPartition);
+    }
+
+    /** The partitions of which a replica is to send values. This member's own replica sends them at no cost. */
+    BitSet valuePartitions(NodeId replica) {
+        return replica.equals(self) ? all : remote;
+    }
+
+    /** Whether the replicas that pass a test are a quorum of every partition. */
+    boolean isReachedBy(Predicate<NodeId> test) {
+        for (Quorum quorum : distinct) {
+            long set = 0;
+            for (NodeId replica : quorum.replicas()) {
+                set |= test.test(replica) ? quorum.bit(replica) : 0;
+            }
+            if (!quorum.isReachedBy(set)) {
+                return false;
+            }
+        }
+        return true;
+    }
+
+    /** Whether the two differ at most in which replicas are alive. */
+    boolean hasSameQuorums(Placement other) {
+        return epoch.equals(other.epoch)
+                && IntStream.range(0, byPartition.size())
+                        .allMatch(i -> shapeOf(byPartition.get(i)).equals(shapeOf(other.byPartition.get(i))));
+    }
+}

@@ -1,0 +1,43 @@
+package io.kvmesh.watch;
+
+import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.api.WatchOptions;
+import io.kvmesh.coordinator.WatchReads;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.MapDescriptor;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * What a watch is about. Immutable.
+ *
+ * @param level whose quorums decide what is delivered, and when progress is made
+ * @param isCertain whether the map is atomic, and so does not go on alone on an assumption
+ * @param reader null for an ordinary map
+ * @param isMirror whether the watch loads all entries again once an hour
+ * @param requireOpen throws what ends the watch, once its map is dropped
+ */
+public record WatchSpec(
+        MapDescriptor map,
+        WatchedKeys keys,
+        ConsistencyLevel level,
+        boolean isCertain,
+        WatchOptions options,
+        @Nullable Reader reader,
+        boolean isMirror,
+        Runnable requireOpen) {
+
+    /**
+     * Reads the keys of a map whose replicas join cells, so that a greater version does not imply a later state. Each
+     * notice of such a map leads to a read, and a result is delivered if its bytes differ from those delivered before.
+     */
+    @FunctionalInterface
+    public interface Reader {
+        /** Starts a read, and neither blocks nor throws. A key without a value is reported as a tombstone. */
+        void read(Key key, WatchReads.Listener listener);
+    }
+
+    /** Whether the cell with the greater version is the later state of a key. */
+    boolean isOrdered() {
+        return reader == null;
+    }
+}

@@ -1,0 +1,84 @@
+package io.kvmesh.watch;
+
+import io.kvmesh.codec.ByteReader;
+import io.kvmesh.codec.ByteWriter;
+import java.util.Base64;
+import java.util.concurrent.TimeUnit;
+
+/** The progress of a watch as a text, which docs/formats/watches.md describes. Stateless. */
+final class WatchToken {
+    private static final int VERSION = 1;
+    private static final int BODY_BYTES = 1 + 8 + 8 + 4 + 8;
+    private static final int SHOWN_CHARACTERS_MAX = 64;
+
+    /** A token of a member whose clock is a little ahead is taken as one of the present. */
+    private static final long AHEAD_MICROS_MAX = TimeUnit.MINUTES.toMicros(1);
+
+    private WatchToken() {}
+
+    /** @param mesh names the ring, or the standalone store */
+    static String of(WatchSpec spec, long mesh, long progressMicros) {
+        ByteWriter token = new ByteWriter(BODY_BYTES + 4);
+        token.putByte(VERSION).putLong(mesh).putLong(spec.map().id().value());
+        token.putInt(checksumOf(spec.keys())).putLong(progressMicros);
+        token.putInt(ByteReader.checksum(token.array(), 0, BODY_BYTES));
+        return Base64.getUrlEncoder().withoutPadding().encodeToString(token.toBytes());
+    }
+
+    /**
+     * Returns the progress that a token names.
+     *
+     * @throws IllegalArgumentException if a watch cannot resume at it
+     */
+    static long read(String token, WatchSpec spec, long mesh, long nowMicros, long ageMicrosMax) {
+        ByteReader reader = open(token, spec);
+        if (reader.readLong() != mesh) {
+            throw refusal(token, spec, "is of another mesh, or of a ring that has merged into this one");
+        }
+        if (reader.readLong() != spec.map().id().value()) {
+            throw refusal(token, spec, "is of another map, or of one that was dropped since");
+        }
+        if (reader.readInt() != checksumOf(spec.keys())) {
+            throw refusal(token, spec, "is of a watch of other keys");
+        }
+        long progressMicros = reader.readLong();
+        if (progressMicros > nowMicros + AHEAD_MICROS_MAX) {
+            throw refusal(token, spec, "names a time in the future");
+        }
+        if (progressMicros < nowMicros - ageMicrosMax) {
+            throw refusal(token, spec, "is too old: deletions since then may be forgotten after gcGrace");
+        }
+        return progressMicros;
+    }
+
+    /** Checks the form of a token, and returns a reader behind its version. */
+    private static ByteReader open(String token, WatchSpec spec) {
+        String fault = "is not one that onProgress gave";
+        byte[] bytes;
+        try {
+            bytes = Base64.getUrlDecoder().decode(token);
+        } catch (IllegalArgumentException e) {
+            IllegalArgumentException refusal = refusal(token, spec, fault);
+            refusal.initCause(e);
+            throw refusal;
+        }
+        if (bytes.length != BODY_BYTES + 4
+                || bytes[0] != VERSION
+                || new ByteReader(bytes, BODY_BYTES, 4).readInt() != ByteReader.checksum(bytes, 0, BODY_BYTES)) {
+            throw refusal(token, spec, fault);
+        }
+        return new ByteReader(bytes, 1, BODY_BYTES - 1);
+    }
+
+    private static int checksumOf(WatchedKeys keys) {
+        ByteWriter writer = new ByteWriter(64);
+        keys.putTo(writer);
+        return ByteReader.checksum(writer.array(), 0, writer.length());
+    }
+
+    private static IllegalArgumentException refusal(String token, WatchSpec spec, String fault) {
+        String shown = token.length() > SHOWN_CHARACTERS_MAX ? token.substring(0, SHOWN_CHARACTERS_MAX) + "..." : token;
+        return new IllegalArgumentException("a watch of map '" + spec.map().givenName() + "' cannot resume: the token '"
+                + shown + "' " + fault + ". Watch without a token, and ask for the present entries.");
+    }
+}

@@ -1,0 +1,80 @@
+package io.kvmesh.watch;
+
+import io.kvmesh.codec.ByteReader;
+import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.codec.MalformedBytesException;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.KeyOrder;
+import io.kvmesh.model.KeySpan;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The keys of a watch: one key, or a range in the order of the user. Immutable.
+ *
+ * @param from the key with its partition, or the first key of a range as {@link KeyOrder#bound} gives it
+ * @param to the first key behind a range; null if it has no end, and for a single key
+ */
+public record WatchedKeys(Key from, @Nullable Key to, boolean isSingle) {
+    public static WatchedKeys of(Key key) {
+        return new WatchedKeys(key, null, true);
+    }
+
+    /** @param to null for a range without an end */
+    public static WatchedKeys between(Key from, @Nullable Key to) {
+        return new WatchedKeys(from, to, false);
+    }
+
+    boolean contains(Key key) {
+        if (isSingle) {
+            return from.equals(key);
+        }
+        return KeyOrder.ASCENDING.compare(key, from) >= 0 && (to == null || KeyOrder.ASCENDING.compare(key, to) < 0);
+    }
+
+    int firstPartition() {
+        return isSingle ? from.partition() : 0;
+    }
+
+    int lastPartition(int partitions) {
+        return isSingle ? from.partition() : partitions - 1;
+    }
+
+    /** The first storage key of these keys in a partition. */
+    Key startIn(int partition) {
+        return Key.of(partition, from.userKey());
+    }
+
+    /** The first storage key behind these keys in a partition; null if there is none. */
+    @Nullable
+    Key endIn(int partition) {
+        if (isSingle) {
+            return KeySpan.after(from);
+        }
+        return to == null ? KeySpan.ofPartitions(partition, partition).to() : Key.of(partition, to.userKey());
+    }
+
+    void putTo(ByteWriter writer) {
+        writer.putByte(isSingle ? 0 : to == null ? 1 : 2).putSizedBytes(from.bytes());
+        if (to != null) {
+            writer.putSizedBytes(to.bytes());
+        }
+    }
+
+    static WatchedKeys readFrom(ByteReader reader) {
+        int kind = reader.readUnsignedByte();
+        Key from = readKey(reader);
+        Key to = kind == 2 ? readKey(reader) : null;
+        if (kind > 2 || (to != null && KeyOrder.ASCENDING.compare(from, to) > 0)) {
+            throw new MalformedBytesException("keys of kind " + kind + " are neither one key nor a range");
+        }
+        return new WatchedKeys(from, to, kind == 0);
+    }
+
+    static Key readKey(ByteReader reader) {
+        byte[] key = reader.readSizedBytes();
+        if (key.length < Key.PARTITION_BYTES) {
+            throw new MalformedBytesException("a key of " + key.length + " bytes has no partition");
+        }
+        return Key.ofStorageBytes(key);
+    }
+}

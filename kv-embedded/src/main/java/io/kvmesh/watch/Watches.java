@@ -1,0 +1,245 @@
+package io.kvmesh.watch;
+
+import io.kvmesh.api.KvConfig;
+import io.kvmesh.api.OverloadedException;
+import io.kvmesh.api.StoreClosedException;
+import io.kvmesh.codec.ByteReader;
+import io.kvmesh.codec.MalformedBytesException;
+import io.kvmesh.coordinator.Coordinator;
+import io.kvmesh.coordinator.CoordinatorContext;
+import io.kvmesh.coordinator.WatchReads;
+import io.kvmesh.membership.ClusterView;
+import io.kvmesh.metrics.MetricList;
+import io.kvmesh.model.HybridClock;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.RingEpoch;
+import io.kvmesh.runtime.Blocking;
+import io.kvmesh.runtime.Clock;
+import io.kvmesh.runtime.Scheduler;
+import io.kvmesh.storage.StorageEngine;
+import io.kvmesh.transport.InboundRequest;
+import io.kvmesh.transport.Messenger;
+import io.kvmesh.transport.Verb;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentSkipListMap;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.LongAdder;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The watches of one member, and its part as a replica in the watches of all. Safe for any thread.
+ *
+ * <p>Requests and replies are one-way messages that a watch matches and repeats by itself. A request can wait for a
+ * second, and would otherwise hold a part of the peer's budget and keep the messenger's ticks running.
+ */
+public final class Watches {
+    /** How many watches one member may have open. */
+    public static final int WATCHES_MAX = 4_096;
+
+    private static final long STALL_NANOS = TimeUnit.SECONDS.toNanos(30);
+
+    private final Member member;
+    private final NodeId self;
+    private final Messenger messenger;
+    private final FeedService feeds;
+    private final long timeoutNanos;
+    private final WatchMachine.Limits limits;
+    private final Figures figures = new Figures();
+    private final Map<Long, WatchDriver> open = new ConcurrentSkipListMap<>();
+
+    /** The placements of ranges, which all watches at one level share. */
+    private final Map<List<Object>, Placed> placed = new ConcurrentHashMap<>();
+
+    // Guarded by the monitor.
+    private long lastId;
+    private int openCount;
+    private boolean closed;
+
+    /** The parts of a member that its watches use. */
+    record Member(
+            Coordinator coordinator,
+            Supplier<ClusterView> view,
+            HybridClock hlc,
+            Clock clock,
+            Scheduler scheduler,
+            Blocking blocking) {}
+
+    private record Placed(ClusterView view, Placement placement) {}
+
+    /** What the watches of a member have done. */
+    static final class Figures {
+        final LongAdder events = new LongAdder();
+        final LongAdder reads = new LongAdder();
+        final LongAdder catchUps = new LongAdder();
+        final LongAdder resets = new LongAdder();
+        final LongAdder listenerFailures = new LongAdder();
+    }
+
+    /** Takes over the verb of watches, so it is made before the messenger starts. It starts nothing. */
+    public Watches(KvConfig config, Coordinator coordinator, CoordinatorContext context) {
+        StorageEngine engine = context.engine();
+        this.member = new Member(
+                coordinator,
+                context.view(),
+                context.stamps(),
+                context.clock(),
+                context.scheduler(),
+                context.blocking());
+        this.self = context.self();
+        this.messenger = context.messenger();
+        this.feeds = new FeedService(
+                engine, context.replica().fence(), member.scheduler, member.clock, member.hlc, this::reply);
+        this.timeoutNanos = config.operationTimeout().toNanos();
+        // A call in a crowd of callers gets a second timeout.
+        this.limits = new WatchMachine.Limits(
+                2 * timeoutNanos / 1_000,
+                config.bindHost().isPresent() ? 2 * HybridClock.AHEAD_MICROS_MAX : 0,
+                TimeUnit.MILLISECONDS.toMicros(config.gcGrace().toMillis()));
+        // Replicas may still hold the requests of the run before.
+        this.lastId = engine.generation() << 32;
+        messenger.handle(Verb.CHANGES, this::onMessage);
+    }
+
+    /**
+     * Starts a watch.
+     *
+     * @throws IllegalArgumentException if its token is refused
+     * @throws UnavailableException if a member runs an older release, or too few replicas answer
+     * @throws OverloadedException if this member has {@link #WATCHES_MAX} watches
+     */
+    public WatchDriver open(WatchSpec spec, ChangeListener listener) {
+        spec.requireOpen().run();
+        ClusterView view = member.view.get();
+        view.requireNoOlderMember("a watch");
+        long mesh = meshOf(view.epoch().lineage());
+        Long tokenMicros = spec.options()
+                .token()
+                .map(token -> WatchToken.read(token, spec, mesh, member.hlc.nowMicros(), limits.ageMicrosMax()))
+                .orElse(null);
+        WatchDriver watch = register(spec, listener, tokenMicros);
+        watch.start(timeoutNanos);
+        return watch;
+    }
+
+    private synchronized WatchDriver register(WatchSpec spec, ChangeListener listener, @Nullable Long tokenMicros) {
+        if (closed) {
+            throw new StoreClosedException("the store of map '" + spec.map().givenName() + "' is closed");
+        }
+        if (openCount == WATCHES_MAX) {
+            throw new OverloadedException("this member has " + WATCHES_MAX
+                    + " watches; close those that are not needed, or watch a range in the place of many keys");
+        }
+        WatchDriver watch = new WatchDriver(this, ++lastId, spec, listener, tokenMicros);
+        open.put(lastId, watch);
+        openCount++;
+        return watch;
+    }
+
+    synchronized void remove(long id) {
+        open.remove(id);
+        openCount--;
+    }
+
+    private void onMessage(InboundRequest message, ByteReader payload) {
+        NodeId from = message.from().node();
+        switch (payload.readUnsignedByte()) {
+            case ChangeRequest.TAG -> feeds.onRequest(from, ChangeRequest.readFrom(payload));
+            case ChangeReply.TAG -> onReply(from, ChangeReply.readFrom(payload));
+            default -> throw new MalformedBytesException("a message about changes is neither request nor reply");
+        }
+    }
+
+    void send(NodeId to, ChangeRequest request) {
+        if (to.equals(self)) {
+            feeds.onRequest(self, request);
+        } else {
+            messenger.sendOneWay(to, Verb.CHANGES, request.toBytes());
+        }
+    }
+
+    private void reply(NodeId to, ChangeReply reply) {
+        if (to.equals(self)) {
+            onReply(self, reply);
+        } else {
+            messenger.sendOneWay(to, Verb.CHANGES, reply.toBytes());
+        }
+    }
+
+    private void onReply(NodeId from, ChangeReply reply) {
+        WatchDriver watch = open.get(reply.watch());
+        if (watch != null) {
+            watch.onReply(from, reply);
+        }
+    }
+
+    @SuppressWarnings("ReferenceEquality") // each change makes another view
+    Placement placement(ClusterView view, WatchSpec spec, WatchReads reads) {
+        if (spec.keys().isSingle()) {
+            return new Placement(view, spec.keys(), reads.quorums(view));
+        }
+        List<Object> kind = List.of(spec.level(), spec.isCertain());
+        Placed known = placed.get(kind);
+        if (known == null || known.view != view) {
+            known = new Placed(view, new Placement(view, spec.keys(), reads.quorums(view)));
+            placed.put(kind, known);
+        }
+        return known.placement;
+    }
+
+    /** What a token names a mesh by. A standalone store has no ring. */
+    long meshOf(long lineage) {
+        return lineage == RingEpoch.NONE.lineage() ? self.value() : lineage;
+    }
+
+    Member member() {
+        return member;
+    }
+
+    WatchMachine.Limits limits() {
+        return limits;
+    }
+
+    Figures figures() {
+        return figures;
+    }
+
+    /** A sentence for each map with a watch that is stalled. */
+    public List<String> problems() {
+        return open.values().stream()
+                .filter(watch -> watch.lagNanos() > STALL_NANOS)
+                .map(watch -> "a watch of map '" + watch.mapName() + "' has made no progress for over 30 s: "
+                        + (watch.isDelivering() ? "its listener is behind" : "too few replicas answer it"))
+                .distinct()
+                .toList();
+    }
+
+    public void report(MetricList to) {
+        long lagNanos =
+                open.values().stream().mapToLong(WatchDriver::lagNanos).max().orElse(0);
+        to.gauge("watches", "Watches and mirrors that are open on this member.").add(open.size());
+        to.gauge("watch_lag_seconds", "Longest time since the listener of a watch got progress.")
+                .add(lagNanos / 1e9);
+        to.gauge("watch_feeds", "Maps whose changes this member notes for the watches of any member.")
+                .add(feeds.feedCount());
+        to.counter("watch_events_total", "Events that listeners have got.").add(figures.events.doubleValue());
+        to.counter("watch_reads_total", "Keys that watches have read, since notices did not settle them.")
+                .add(figures.reads.doubleValue());
+        to.counter("watch_catch_ups_total", "Listings by which watches made up for missed notices.")
+                .add(figures.catchUps.doubleValue());
+        to.counter("watch_resets_total", "Times that a watch began again with the present entries.")
+                .add(figures.resets.doubleValue());
+        to.counter("watch_listener_failures_total", "Exceptions that listeners have thrown.")
+                .add(figures.listenerFailures.doubleValue());
+    }
+
+    /** Ends all watches, and refuses new ones. Idempotent. */
+    public void close() {
+        synchronized (this) {
+            closed = true;
+        }
+        open.values().forEach(WatchDriver::onStoreClosed);
+    }
+}

@@ -1,0 +1,8 @@
+/**
+ * Watches on bytes. Read {@code WatchMachine} first, then {@code PendingKeys}; {@code WatchDriver} performs their
+ * effects. On a replica, {@code FeedService} answers from a {@code ChangeFeed}.
+ */
+@NullMarked
+package io.kvmesh.watch;
+
+import org.jspecify.annotations.NullMarked;
