@@ -119,9 +119,7 @@ public final class WatchDriver implements KvWatch {
             synchronized (this) {
                 work = machine.work();
             }
-            if (deliveries == 0
-                    || deliveries == before
-                   ) {
+            if (work == before) {
                 close();
                 throw unavailable("be mirrored");
             }
