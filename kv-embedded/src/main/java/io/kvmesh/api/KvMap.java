@@ -155,6 +155,22 @@ public interface KvMap<K, V> extends ConcurrentMap<K, V> {
     }
 
     /**
+     * The index of a field, see {@link KvIndex}. If there is none, it is created for all members, and built in the
+     * background while the map is in use. It stays until it is dropped. This call takes a read, so keep its result.
+     *
+     * @throws IllegalArgumentException if the field is not stored, or its type cannot be a term
+     * @throws UnavailableException if the index is new, and a member runs a release without indexes
+     */
+    default <T> KvIndex<K, V, T> index(Field<V, T> field) {
+        throw new UnsupportedOperationException("this map has no indexes");
+    }
+
+    /** The index of two fields, ordered by the first and then by the second. Otherwise as {@link #index(Field)}. */
+    default <A, B> CompositeIndex<K, V, A, B> index(Field<V, A> first, Field<V, B> second) {
+        throw new UnsupportedOperationException("this map has no indexes");
+    }
+
+    /**
      * Reports the changes of a range of keys to a listener until the watch is closed. See {@link KvWatch} for the
      * guarantees. The watch reads at the read level of this view.
      *

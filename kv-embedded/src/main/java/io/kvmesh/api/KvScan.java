@@ -44,6 +44,11 @@ public interface KvScan<K, V> {
     /** The keys in order, as {@link #stream} has them. No value is moved between members. */
     Stream<K> keys();
 
+    /** How many entries {@link #stream} would show. It takes time in proportion to that number, and moves no value. */
+    default long count() {
+        return keys().count();
+    }
+
     /** The first entries, at most so many, and how to go on behind them. */
     KvPage<K, V> page(int size);
 }

@@ -1,6 +1,7 @@
 package io.kvmesh.codec;
 
 import io.kvmesh.api.CodecException;
+import io.kvmesh.api.Field;
 import io.kvmesh.codec.ScalarForms.ScalarForm;
 import io.kvmesh.codec.ScalarForms.ScalarValueCodec;
 import java.lang.invoke.MethodType;
@@ -84,6 +85,15 @@ public final class Codecs {
                 types.namesOf(type).stream().map(ObjectValueCodec::nameOf).toList();
         return new ObjectValueCodec<>(
                 type, DeclaredType.of(generic), new GenericValueType(generic, types), names, engines);
+    }
+
+    /**
+     * Where a field lies in the stored values of a type.
+     *
+     * @throws IllegalArgumentException if the field is not stored, or cannot be a term; the message says what to do
+     */
+    public FieldPath pathOf(Type valueType, Field<?, ?> field) {
+        return new FieldResolver(types, engines, field).resolve(valueType);
     }
 
     private void refuseMissing(Type type) {

@@ -7,6 +7,8 @@ import java.time.Instant;
 import java.time.LocalDate;
 import java.time.LocalDateTime;
 import java.time.LocalTime;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Objects;
@@ -74,18 +76,44 @@ public final class KeyText {
                 case RECORD_START -> text.append('(');
                 case "," -> text.append(", ");
                 case ")" -> text.append(')');
-                default -> {
-                    // All components but the last of the whole key are delimited.
-                    boolean isLast = !tokens.subList(i, tokens.size()).contains(",");
-                    OrderedForm<?> form = formNamed(token);
-                    text.append(show(isLast ? form.read(in) : form.readDelimited(in)));
-                }
+                default -> text.append(show(read(tokens, i, in)));
             }
         }
         if (in.remaining() != 0) {
             throw new MalformedBytesException(in.remaining() + " bytes are left over");
         }
         return text.toString();
+    }
+
+    /**
+     * A key as {@linkplain PlainValues plain data}, for a member that lacks its class. A record becomes the list of its
+     * components, since their names are not stored.
+     */
+    public static Object toPlain(String codecName, byte[] encoded) {
+        List<String> tokens =
+                TOKEN.matcher(codecName).results().map(MatchResult::group).toList();
+        ByteReader in = new ByteReader(encoded);
+        ArrayDeque<List<Object>> open = new ArrayDeque<>();
+        open.push(new ArrayList<>());
+        for (int i = 0; i < tokens.size(); i++) {
+            String token = tokens.get(i);
+            if (token.equals(RECORD_START)) {
+                open.push(new ArrayList<>());
+            } else if (token.equals(")")) {
+                List<Object> components = open.pop();
+                open.element().add(components);
+            } else if (!token.equals(",")) {
+                open.element().add(PlainValues.plainScalar(read(tokens, i, in)));
+            }
+        }
+        return open.element().get(0);
+    }
+
+    private static Object read(List<String> tokens, int index, ByteReader in) {
+        // All components but the last of the whole key are delimited.
+        boolean isLast = !tokens.subList(index, tokens.size()).contains(",");
+        OrderedForm<?> form = formNamed(tokens.get(index));
+        return isLast ? form.read(in) : form.readDelimited(in);
     }
 
     private static OrderedForm<?> formNamed(String name) {

@@ -305,7 +305,7 @@ public final class PlainValues {
     }
 
     @SuppressWarnings("JavaUtilDate") // Users still have such dates.
-    private static Object plainScalar(Object value) {
+    static Object plainScalar(Object value) {
         if (value instanceof Double || value instanceof Float) {
             return Double.isFinite(((Number) value).doubleValue()) ? value : value.toString();
         }

@@ -1,10 +1,13 @@
 package io.kvmesh.map;
 
 import io.kvmesh.api.AsyncKvMap;
+import io.kvmesh.api.CompositeIndex;
 import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.EntryListener;
+import io.kvmesh.api.Field;
 import io.kvmesh.api.KeyRange;
 import io.kvmesh.api.KvBatch;
+import io.kvmesh.api.KvIndex;
 import io.kvmesh.api.KvMap;
 import io.kvmesh.api.KvMirror;
 import io.kvmesh.api.KvScan;
@@ -339,6 +342,16 @@ public final class DistributedKvMap<K, V> extends AbstractMap<K, V> implements K
     @Override
     public KvScan<K, V> scan(KeyRange<K> range) {
         return OrderedScan.of(state, levels, range);
+    }
+
+    @Override
+    public <T> KvIndex<K, V, T> index(Field<V, T> field) {
+        return DistributedIndex.of(state, levels, field);
+    }
+
+    @Override
+    public <A, B> CompositeIndex<K, V, A, B> index(Field<V, A> first, Field<V, B> second) {
+        return DistributedIndex.of(state, levels, first, second);
     }
 
     @Override

@@ -59,6 +59,7 @@ public final class MapState<K, V> {
     private final Coordinator coordinator;
     private final Coordinator certain;
     private final Watches watches;
+    private final IndexCatalog indexes;
     private final CallMeter.Kinds meters;
     private final HybridClock clock;
     private final boolean sharesValues;
@@ -87,6 +88,7 @@ public final class MapState<K, V> {
             Partitioner partitioner,
             Coordinator coordinator,
             Watches watches,
+            IndexCatalog indexes,
             CallMeter.Kinds meters,
             HybridClock clock,
             int keyBytesMax,
@@ -102,6 +104,7 @@ public final class MapState<K, V> {
         this.coordinator = coordinator;
         this.certain = coordinator.certain();
         this.watches = watches;
+        this.indexes = indexes;
         this.meters = meters;
         this.clock = clock;
         this.keyBytesMax = keyBytesMax;
@@ -359,6 +362,10 @@ public final class MapState<K, V> {
 
     Watches watches() {
         return watches;
+    }
+
+    IndexCatalog indexes() {
+        return indexes;
     }
 
     BulkCalls bulk() {

@@ -16,6 +16,7 @@ import java.util.Objects;
 import java.util.Spliterator;
 import java.util.Spliterators;
 import java.util.function.Function;
+import java.util.function.LongFunction;
 import java.util.stream.Stream;
 import java.util.stream.StreamSupport;
 import org.jspecify.annotations.Nullable;
@@ -64,10 +65,14 @@ record OrderedScan<K, V>(
 
     @Override
     public KvScan<K, V> limit(long newLimit) {
-        if (newLimit < 1) {
-            throw new IllegalArgumentException("the limit " + newLimit + " of a scan must be positive");
+        return new OrderedScan<>(state, levels, range, order, after, requireLimit(newLimit));
+    }
+
+    static long requireLimit(long limit) {
+        if (limit < 1) {
+            throw new IllegalArgumentException("the limit " + limit + " of a scan must be positive");
         }
-        return new OrderedScan<>(state, levels, range, order, after, newLimit);
+        return limit;
     }
 
     @Override
@@ -78,36 +83,42 @@ record OrderedScan<K, V>(
 
     @Override
     public Stream<Map.Entry<K, V>> stream() {
-        return stream(entries(limit));
+        return stream(entries(limit), Spliterator.DISTINCT, limit);
     }
 
     @Override
     public Stream<K> keys() {
-        return stream(walk(RangeScan::nextKeys, found -> state.decodeKey(found.key()), limit));
+        return stream(
+                walk(RangeScan::nextKeys, found -> state.decodeKey(found.key()), limit), Spliterator.DISTINCT, limit);
     }
 
-    private <T> Stream<T> stream(Walk<T> walk) {
+    static <T> Stream<T> stream(Walk<T> walk, int characteristics, long limit) {
         Stream<T> all = StreamSupport.stream(
-                Spliterators.spliteratorUnknownSize(
-                        walk, Spliterator.ORDERED | Spliterator.DISTINCT | Spliterator.NONNULL),
+                Spliterators.spliteratorUnknownSize(walk, Spliterator.ORDERED | Spliterator.NONNULL | characteristics),
                 false);
         return limit == Long.MAX_VALUE ? all : all.limit(limit);
     }
 
     @Override
     public KvPage<K, V> page(int size) {
+        return page(size, limit, this::entries, last -> ScanToken.of(state, last));
+    }
+
+    /** @param walks begins a walk for a caller that wants so many entries */
+    static <K, V> KvPage<K, V> page(
+            int size, long limit, LongFunction<Walk<Map.Entry<K, V>>> walks, Function<Key, String> tokens) {
         if (size < 1) {
             throw new IllegalArgumentException("the size " + size + " of a page must be positive");
         }
         long sizeMax = Math.min(size, limit);
         // One more tells whether there is something behind the page.
-        Walk<Map.Entry<K, V>> walk = entries(sizeMax + 1);
+        Walk<Map.Entry<K, V>> walk = walks.apply(sizeMax + 1);
         List<Map.Entry<K, V>> entries = new ArrayList<>();
         while (entries.size() < sizeMax && walk.hasNext()) {
             entries.add(walk.next());
         }
         Key last = walk.lastKey();
-        return new KvPage<>(entries, last != null && walk.hasNext() ? ScanToken.of(state, last) : null);
+        return new KvPage<>(entries, last != null && walk.hasNext() ? tokens.apply(last) : null);
     }
 
     private Walk<Map.Entry<K, V>> entries(long wanted) {

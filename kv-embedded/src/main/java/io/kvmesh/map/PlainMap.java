@@ -115,6 +115,14 @@ public final class PlainMap<K, V> {
         return state.name();
     }
 
+    MapState<K, V> state() {
+        return state;
+    }
+
+    Levels levels() {
+        return levels;
+    }
+
     public Shape shape() {
         return new Shape(
                 values.shapeOf(state.spec().keyType()),

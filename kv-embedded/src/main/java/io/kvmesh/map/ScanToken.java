@@ -8,18 +8,27 @@ import io.kvmesh.model.Key;
 import io.kvmesh.model.KeyOrder;
 import java.util.Base64;
 
-/** A place in a map as a text, which docs/formats/scan-token.md describes. Stateless. */
+/** A place in a map or in an index as a text, which docs/formats/scan-token.md describes. Stateless. */
 final class ScanToken {
-    private static final int VERSION = 1;
+    private static final int VERSION_OF_KEY = 1;
+    private static final int VERSION_OF_ENTRY = 2;
     private static final int HEAD_BYTES = 1 + 8;
     private static final int CHECKSUM_BYTES = 4;
 
     private ScanToken() {}
 
     static String of(MapState<?, ?> state, Key key) {
+        return of(VERSION_OF_KEY, state.id().value(), key);
+    }
+
+    static String ofEntry(long index, Key entry) {
+        return of(VERSION_OF_ENTRY, index, entry);
+    }
+
+    private static String of(int version, long owner, Key key) {
         byte[] userKey = key.userKey();
         ByteWriter token = new ByteWriter(HEAD_BYTES + userKey.length + CHECKSUM_BYTES);
-        token.putByte(VERSION).putLong(state.id().value()).putBytes(userKey);
+        token.putByte(version).putLong(owner).putBytes(userKey);
         token.putInt(ByteReader.checksum(token.toBytes(), 0, HEAD_BYTES + userKey.length));
         return Base64.getUrlEncoder().withoutPadding().encodeToString(token.toBytes());
     }
@@ -27,28 +36,43 @@ final class ScanToken {
     /** @throws IllegalArgumentException if the text is no place in this map */
     static Key read(MapState<?, ?> state, String token) {
         try {
-            byte[] bytes = Base64.getUrlDecoder().decode(token);
-            int keyBytes = bytes.length - HEAD_BYTES - CHECKSUM_BYTES;
-            ByteReader reader = new ByteReader(bytes);
-            if (keyBytes < 0 || reader.readUnsignedByte() != VERSION) {
-                throw new MalformedBytesException("its first byte or its length is wrong");
-            }
-            long map = reader.readLong();
-            byte[] userKey = reader.readBytes(keyBytes);
-            if (reader.readInt() != ByteReader.checksum(bytes, 0, HEAD_BYTES + keyBytes)) {
-                throw new MalformedBytesException("its checksum is wrong");
-            }
-            if (map != state.id().value()) {
-                throw new MalformedBytesException("it belongs to another map");
-            }
-            Key key = KeyOrder.bound(userKey);
+            Key key = read(VERSION_OF_KEY, state.id().value(), token, "map");
             state.decodeKey(key);
             return key;
         } catch (MalformedBytesException | CodecException | IllegalArgumentException e) {
-            throw new IllegalArgumentException(
-                    "'" + token + "' is no place in map '" + state.name() + "' that KvPage.next() told: "
-                            + e.getMessage(),
-                    e);
+            throw refusal(token, "map '" + state.name() + "'", e);
         }
+    }
+
+    /** @throws IllegalArgumentException if the text is no place in this index */
+    static Key readEntry(long index, String name, String token) {
+        try {
+            return read(VERSION_OF_ENTRY, index, token, "index");
+        } catch (MalformedBytesException | IllegalArgumentException e) {
+            throw refusal(token, name, e);
+        }
+    }
+
+    private static Key read(int version, long owner, String token, String kind) {
+        byte[] bytes = Base64.getUrlDecoder().decode(token);
+        int keyBytes = bytes.length - HEAD_BYTES - CHECKSUM_BYTES;
+        ByteReader reader = new ByteReader(bytes);
+        if (keyBytes < 0 || reader.readUnsignedByte() != version) {
+            throw new MalformedBytesException("its first byte or its length is wrong");
+        }
+        long found = reader.readLong();
+        byte[] userKey = reader.readBytes(keyBytes);
+        if (reader.readInt() != ByteReader.checksum(bytes, 0, HEAD_BYTES + keyBytes)) {
+            throw new MalformedBytesException("its checksum is wrong");
+        }
+        if (found != owner) {
+            throw new MalformedBytesException("it belongs to another " + kind);
+        }
+        return KeyOrder.bound(userKey);
+    }
+
+    private static IllegalArgumentException refusal(String token, String name, RuntimeException cause) {
+        return new IllegalArgumentException(
+                "'" + token + "' is no place in " + name + " that KvPage.next() told: " + cause.getMessage(), cause);
     }
 }

@@ -12,7 +12,7 @@ import org.jspecify.annotations.Nullable;
 
 /** Shows what a scan finds, one by one, and holds one page of it. Confined to one thread. */
 class Walk<T> implements Iterator<T> {
-    private final MapState<?, ?> state;
+    private final Runnable requireOpen;
     private final Supplier<List<Found>> pages;
     private final Function<Found, @Nullable T> reader;
     private List<Found> page = List.of();
@@ -27,7 +27,12 @@ class Walk<T> implements Iterator<T> {
      * @param reader what is shown of a key; null for one that is not shown
      */
     Walk(MapState<?, ?> state, Supplier<List<Found>> pages, Function<Found, @Nullable T> reader) {
-        this.state = state;
+        this(state::requireOpen, pages, reader);
+    }
+
+    /** @param requireOpen throws if the map or the store has ended */
+    Walk(Runnable requireOpen, Supplier<List<Found>> pages, Function<Found, @Nullable T> reader) {
+        this.requireOpen = requireOpen;
         this.pages = pages;
         this.reader = reader;
     }
@@ -39,12 +44,12 @@ class Walk<T> implements Iterator<T> {
                 // The last page is let go of before the next one is read.
                 page = List.of();
                 nextIndex = 0;
-                state.requireOpen();
+                requireOpen.run();
                 page = pages.get();
                 ended = page.isEmpty();
                 if (ended) {
                     // A map that was dropped meanwhile is empty, which must not look like the end of what it had.
-                    state.requireOpen();
+                    requireOpen.run();
                 }
             } else {
                 Found found = page.get(nextIndex++);

@@ -8,6 +8,7 @@ import io.kvmesh.api.MemberState;
 import io.kvmesh.api.OverloadedException;
 import io.kvmesh.api.Watch;
 import io.kvmesh.coordinator.Availability;
+import io.kvmesh.map.IndexCatalog;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.ring.Replication;
@@ -49,6 +50,7 @@ final class HealthCheck {
     private final Scheduler scheduler;
     private final @Nullable Mesh mesh;
     private final Supplier<List<String>> stalledWatches;
+    private final IndexCatalog indexes;
     private final BooleanSupplier closed;
     private final HealthWatches watches;
     private volatile List<Alert> alerts = List.of();
@@ -60,8 +62,10 @@ final class HealthCheck {
             Scheduler scheduler,
             @Nullable Mesh mesh,
             Supplier<List<String>> stalledWatches,
+            IndexCatalog indexes,
             BooleanSupplier closed) {
         this.stalledWatches = stalledWatches;
+        this.indexes = indexes;
         this.config = config;
         this.engine = engine;
         this.scheduler = scheduler;
@@ -94,6 +98,7 @@ final class HealthCheck {
         return complete
                 && allAlive
                 && mesh.isSettled(current)
+                && indexes.isCurrent()
                 && (ring.isPair()
                         ? clocksOff.stream().allMatch(current.self()::equals)
                         : canDoWithout(current, clocksOff))
@@ -202,6 +207,7 @@ final class HealthCheck {
         problems.addAll(damageProblems());
         problems.addAll(scheduler.jobProblems());
         engine.mergeProblem().ifPresent(problems::add);
+        problems.addAll(indexes.problems());
         if (mesh != null) {
             mesh.handoff().problem().ifPresent(problems::add);
         }

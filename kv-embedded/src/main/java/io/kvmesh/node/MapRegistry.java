@@ -14,10 +14,15 @@ import io.kvmesh.codec.Codecs;
 import io.kvmesh.codec.KeyCodec;
 import io.kvmesh.codec.ValueCodec;
 import io.kvmesh.coordinator.Coordinator;
+import io.kvmesh.index.LocalIndexes;
 import io.kvmesh.map.DistributedKvMap;
+import io.kvmesh.map.IndexCatalog;
+import io.kvmesh.map.Levels;
 import io.kvmesh.map.MapAgreements;
 import io.kvmesh.map.MapAgreements.Agreement;
+import io.kvmesh.map.MapOptions;
 import io.kvmesh.map.MapState;
+import io.kvmesh.map.PlainIndexes;
 import io.kvmesh.map.PlainMap;
 import io.kvmesh.metrics.CallMeter;
 import io.kvmesh.model.HybridClock;
@@ -72,6 +77,7 @@ final class MapRegistry {
     private final Partitioner partitioner;
     private final BooleanSupplier closed;
     private final MapAgreements agreements;
+    private final IndexCatalog indexes;
     private final Map<String, MapState<?, ?>> maps = new ConcurrentSkipListMap<>();
 
     /** What tools use: each setting as the latest opening that named it has asked for. */
@@ -94,6 +100,7 @@ final class MapRegistry {
             StorageEngine engine,
             Coordinator coordinator,
             Watches watches,
+            LocalIndexes localIndexes,
             CallMeter.Kinds meters,
             CallMeter.Kinds unmeasured,
             HybridClock clock,
@@ -113,6 +120,38 @@ final class MapRegistry {
                 () -> openOwn(MapSpec.of(MapAgreements.NAME, String.class, byte[].class)
                         .withConsistency(ConsistencyLevel.QUORUM, ConsistencyLevel.QUORUM)),
                 engine.droppedMaps()::contains);
+        this.indexes = new IndexCatalog(
+                this::openOptions, map -> !isReserved(map.givenName()), codecs, coordinator, localIndexes);
+    }
+
+    IndexCatalog indexes() {
+        return indexes;
+    }
+
+    /** The options share their name with the agreements, so they are not among the open maps. */
+    private DistributedKvMap<String, byte[]> openOptions() {
+        engine.createMap(MapOptions.MAP);
+        MapSpec<String, byte[]> spec = MapOptions.SPEC;
+        return view(spec, newState(spec, typesOf(spec), MapOptions.AGREEMENT, MapOptions.BYTES_MAX));
+    }
+
+    /** Returns the indexes of a map for tools, or null if there is no such map. Needs no classes of the map. */
+    @Nullable
+    PlainIndexes plainIndexes(String name) {
+        try {
+            PlainMap<?, ?> typed = plain(name);
+            return typed == null ? null : PlainIndexes.of(typed, codecs.plain());
+        } catch (MapSpecMismatchException lacksClasses) {
+            Agreement agreed = agreements.find(name, engine.map(MapId.ofName(name)));
+            if (agreed == null) {
+                return null;
+            }
+            MapDescriptor map = agreed.descriptor(name);
+            engine.createMap(map);
+            Levels levels = ViewSettings.of(MapSpec.of(name, String.class, String.class))
+                    .levels(config, agreed.atomic());
+            return new PlainIndexes(indexes, codecs.plain(), map, agreed.atomic(), levels.read(), null);
+        }
     }
 
     /** Waits for other members if the map is not open yet, unless that would keep others waiting. */
@@ -387,7 +426,7 @@ final class MapRegistry {
         return engine.maps().stream()
                 .filter(stored -> {
                     MapState<?, ?> open = maps.get(stored.givenName());
-                    return !isReserved(stored.name())
+                    return !isReserved(stored.givenName())
                             && (open == null || !open.id().equals(stored.id()));
                 })
                 .toList();
@@ -522,6 +561,7 @@ final class MapRegistry {
                 partitioner,
                 coordinator,
                 watches,
+                indexes,
                 OWN.contains(spec.name()) ? unmeasured : meters,
                 clock,
                 Math.max(config.keyBytesMax(), bytes),

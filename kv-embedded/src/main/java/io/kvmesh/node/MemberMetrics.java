@@ -13,6 +13,7 @@ import io.kvmesh.api.RepairInfo;
 import io.kvmesh.api.RingInfo;
 import io.kvmesh.api.StorageInfo;
 import io.kvmesh.coordinator.Coordinator;
+import io.kvmesh.map.IndexCatalog;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.membership.Convergence;
 import io.kvmesh.metrics.CallMeter;
@@ -42,6 +43,7 @@ record MemberMetrics(
         @Nullable Mesh mesh,
         Coordinator coordinator,
         Watches watches,
+        IndexCatalog indexes,
         CallMeter.Kinds meters,
         Clock clock) {
     private static final int HOT_KEYS_MAX = 10;
@@ -64,6 +66,7 @@ record MemberMetrics(
         jvm(to);
         ring(to);
         replication(to);
+        indexes.report(to);
         watches.report(to);
         if (mesh != null) {
             network(to, mesh);

@@ -16,6 +16,7 @@ import io.kvmesh.coordinator.Coordinator;
 import io.kvmesh.coordinator.CoordinatorContext;
 import io.kvmesh.map.Counter;
 import io.kvmesh.map.Locks;
+import io.kvmesh.map.PlainIndexes;
 import io.kvmesh.map.PlainMap;
 import io.kvmesh.map.RateLimiter;
 import io.kvmesh.map.SplitCounter;
@@ -90,9 +91,7 @@ public final class Node implements AutoCloseable {
     private Node(KvConfig config, Environment environment, StorageEngine engine, Partitioner partitioner) {
         this.environment = environment;
         this.engine = engine;
-
         Clock clock = environment.clock();
-
         HybridClock stamps = new HybridClock(clock, engine.timestampMicrosMax());
         this.hlc = stamps;
         Replica replica = new Replica(engine, new RingFence(), clock, config.cacheBytes());
@@ -108,7 +107,6 @@ public final class Node implements AutoCloseable {
             ClusterView alone =
                     ClusterView.alone(engine.nodeId(), partitioner, config.replicationFactor(), clock.wallMicros());
             mesh = null;
-
             messenger = new LoneMessenger();
             view = () -> alone;
             news = (from, theirs) -> {};
@@ -137,13 +135,15 @@ public final class Node implements AutoCloseable {
                 engine,
                 coordinator,
                 watches,
+                NodeIndexes.create(config, environment, context),
                 meters,
                 CallMeter.Kinds.of(clock, false),
                 stamps,
                 partitioner,
                 closed::get);
         locks = newLocks(new LockMembers(view, messenger, this::ensureClockCompared));
-        health = new HealthCheck(config, engine, environment.scheduler(), mesh, watches::problems, closed::get);
+        health = new HealthCheck(
+                config, engine, environment.scheduler(), mesh, watches::problems, maps.indexes(), closed::get);
         admin = new NodeAdmin(
                 engine,
                 mesh,
@@ -152,7 +152,8 @@ public final class Node implements AutoCloseable {
                 new RingAdmin(view, mesh, maps, environment.scheduler(), closed::get),
                 new NodeCopies(environment, engine::copies, () -> knownMembers(config)),
                 this::metrics);
-        MemberMetrics measured = new MemberMetrics(admin, view, mesh, coordinator, watches, meters, clock);
+        MemberMetrics measured =
+                new MemberMetrics(admin, view, mesh, coordinator, watches, maps.indexes(), meters, clock);
         monitor = config.metrics() ? new Monitor(config, environment, measured, health::onAlerts) : null;
         figures = new MeshFigures(environment, view, mesh == null ? null : mesh.messenger(), this::ownFigures);
     }
@@ -173,6 +174,7 @@ public final class Node implements AutoCloseable {
 
     private void onDropped(MapDescriptor map) {
         maps.onDropped(map);
+        maps.indexes().onDropped(map);
         if (mesh != null) {
             mesh.repairHistory().forget(map.id());
         }
@@ -216,6 +218,11 @@ public final class Node implements AutoCloseable {
      */
     public @Nullable PlainMap<?, ?> plainMap(String name) {
         return maps.plain(name);
+    }
+
+    /** The indexes of a map for tools, also if this member lacks its classes; null if there is no such map. */
+    public @Nullable PlainIndexes plainIndexes(String map) {
+        return maps.plainIndexes(map);
     }
 
     /** Opens or creates a map for tools, by the names of its types. */
@@ -354,8 +361,8 @@ public final class Node implements AutoCloseable {
             }
             engine.flushBeforeClose();
         } finally {
-            try {
-                engine.close();
+            try (engine) {
+                maps.indexes().close();
             } finally {
                 // What a store that is alone had under way is done by now, unless it waited for a lane.
                 coordinator.close();
@@ -369,6 +376,7 @@ public final class Node implements AutoCloseable {
 
     private void start(KvConfig config, long startNanos) {
         engine.beforeOtherTypes(maps::onOtherTypes);
+        maps.indexes().open();
         engine.droppedMaps().start(this::onDropped);
         if (mesh != null) {
             mesh.start(coordinator, health::ownProblems);
@@ -384,6 +392,7 @@ public final class Node implements AutoCloseable {
                     .runAfter(AGREEMENTS_LOOK_NANOS);
             mesh.awaitReads();
         }
+        maps.indexes().refresh();
         if (maps.isStored(SystemMap.LOCKS)) {
             locks.startSweeping();
         }
@@ -403,6 +412,7 @@ public final class Node implements AutoCloseable {
     private long refreshMaps() {
         if (!closed.get()) {
             maps.refresh();
+            maps.indexes().refresh();
         }
         return AGREEMENTS_LOOK_NANOS;
     }

@@ -3,6 +3,7 @@ package io.kvmesh.replica;
 import io.kvmesh.api.KvException;
 import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.model.Key;
 import io.kvmesh.model.KeySpan;
 import io.kvmesh.replica.PageMessages.KeyedCell;
 import io.kvmesh.replica.PageMessages.Page;
@@ -14,8 +15,11 @@ import io.kvmesh.runtime.Scheduler;
 import io.kvmesh.storage.CellCursor;
 import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.transport.InboundRequest;
+import io.kvmesh.transport.Messenger;
+import io.kvmesh.transport.Verb;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.BiFunction;
 
 /**
  * Answers requests for pages of many keys, on the read lane. Safe for any thread.
@@ -23,13 +27,13 @@ import java.util.List;
  * <p>A page shows every write that was admitted under an older state of the ring than the request's, or it is refused:
  * who copies a partition for a change of the ring would else miss such a write for ever.
  */
-final class PageService {
+public final class PageService {
     private final StorageEngine engine;
     private final Scheduler scheduler;
     private final Replica replica;
     private final RingFence fence;
 
-    PageService(StorageEngine engine, Scheduler scheduler, Replica replica) {
+    public PageService(StorageEngine engine, Scheduler scheduler, Replica replica) {
         this.engine = engine;
         this.scheduler = scheduler;
         this.replica = replica;
@@ -57,6 +61,18 @@ final class PageService {
     void onReadMany(InboundRequest request, ByteReader payload) {
         Head head = ReplicaMessages.readHead(payload);
         onBulkRead(request, head, ManyKeys.readFrom(payload));
+    }
+
+    /**
+     * Serves a kind of request that another package defines.
+     *
+     * @param decoder gets the key of the request's head, and the bytes behind the head
+     */
+    public void handle(Messenger messenger, Verb verb, BiFunction<Key, ByteReader, BulkRead<?>> decoder) {
+        messenger.handle(verb, (request, payload) -> {
+            Head head = ReplicaMessages.readHead(payload);
+            onBulkRead(request, head, decoder.apply(head.key(), payload));
+        });
     }
 
     private void onBulkRead(InboundRequest request, Head head, BulkRead<?> read) {

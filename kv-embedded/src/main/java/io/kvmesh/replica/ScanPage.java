@@ -54,7 +54,8 @@ public record ScanPage(
         }
     }
 
-    int bytes() {
+    /** The room that {@link #putTo} needs. */
+    public int bytes() {
         int bytes = 1 + 8 + 8 + 1 + 4 + (next == null ? 0 : next.length()) + 4;
         for (KeyedCell cell : cells) {
             bytes += PageMessages.recordBytes(cell);
@@ -62,7 +63,7 @@ public record ScanPage(
         return bytes;
     }
 
-    void putTo(ByteWriter to) {
+    public void putTo(ByteWriter to) {
         to.putLong(count).putLong(hash);
         putKey(to, next);
         to.putInt(cells.size());
@@ -85,14 +86,15 @@ public record ScanPage(
         return new ScanPage(cells, count, hash, next);
     }
 
-    static void putKey(ByteWriter to, @Nullable Key key) {
+    /** Writes a key that may be absent. */
+    public static void putKey(ByteWriter to, @Nullable Key key) {
         to.putByte(key == null ? 0 : 1);
         if (key != null) {
             to.putSizedBytes(key.bytes());
         }
     }
 
-    static @Nullable Key readKey(ByteReader from) {
+    public static @Nullable Key readKey(ByteReader from) {
         int code = from.readUnsignedByte();
         if (code > 1) {
             throw new MalformedBytesException("a key is there or not, which " + code + " does not tell");

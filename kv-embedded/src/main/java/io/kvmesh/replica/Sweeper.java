@@ -68,6 +68,11 @@ public final class Sweeper {
         /** Looks at the cell on which the cursor stands, and does not move the cursor. */
         void visit(CellCursor cursor);
 
+        /** Whether the present step is to end early. Asked after each {@link #visit}. */
+        default boolean isFull() {
+            return false;
+        }
+
         /**
          * Follows the last {@link #visit} of a step.
          *
@@ -172,7 +177,7 @@ public final class Sweeper {
                     while (last == null && cursor.next()) {
                         visitor.visit(cursor);
                         bytes += cursor.sizeBytes();
-                        if (++cells == STEP_CELLS_MAX || bytes >= STEP_BYTES_MAX) {
+                        if (++cells == STEP_CELLS_MAX || bytes >= STEP_BYTES_MAX || visitor.isFull()) {
                             last = cursor.key();
                         }
                     }

@@ -18,6 +18,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -50,6 +51,7 @@ public final class Damages {
     private final ReentrantLock lock = new ReentrantLock();
 
     private volatile boolean closing;
+    private volatile Consumer<MapId> beforeReplacing = map -> {};
     /** Guarded by the lock. */
     private boolean closed;
 
@@ -68,6 +70,24 @@ public final class Damages {
         this.rewrites = opening.rewrites;
         this.log = opening.log;
         this.flush = flush;
+    }
+
+    /**
+     * The listener is told before a damaged or lost table of a map is replaced, which can uncover older cells. If it
+     * throws, the table stays.
+     */
+    public void beforeReplacing(Consumer<MapId> listener) {
+        beforeReplacing = listener;
+    }
+
+    /** Whether {@link #all} has a table of this map. */
+    public boolean has(MapId map) {
+        MapStore store = maps.find(map);
+        if (store == null) {
+            return false;
+        }
+        MapView view = store.view();
+        return !view.lost().isEmpty() || view.tables().stream().anyMatch(TableReader::isDamaged);
     }
 
     /** What is known to be damaged: blocks that nobody read since they were hurt are not. */
@@ -249,6 +269,7 @@ public final class Damages {
         List<ManifestItem> items = new ArrayList<>();
         still.forEach(rest -> items.add(new ManifestItem.KeysLost(rest)));
         items.add(new ManifestItem.TableRemoved(lost.tableId()));
+        beforeReplacing.accept(lost.map());
         edit(items);
         appendLock.lock();
         try {
@@ -333,6 +354,7 @@ public final class Damages {
         items.add(new ManifestItem.TableRemoved(table.tableId()));
         boolean stated = false;
         try {
+            beforeReplacing.accept(map.descriptor().id());
             edit(items);
             stated = true;
         } finally {

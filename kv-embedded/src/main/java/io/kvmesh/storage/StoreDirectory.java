@@ -17,7 +17,10 @@ import java.util.regex.Pattern;
  * <p>The file CURRENT comes last, when all others are durable, and goes first: a directory without it is unfinished.
  * Files of others, as the {@code lost+found} of a disk, stay where they are.
  */
-final class StoreDirectory {
+public final class StoreDirectory {
+    /** Holds the secondary indexes, which are a store of their own. */
+    public static final String INDEXES = "index";
+
     static final String LOCK = "LOCK";
 
     private static final Set<String> NAMES = Set.of(
@@ -28,6 +31,7 @@ final class StoreDirectory {
             "log",
             "snapshots",
             "quarantine",
+            INDEXES,
             StoreRestore.MARK);
     /** The databases, and the files that SQLite puts beside them. */
     private static final Pattern DATABASE = Pattern.compile("(node|hints)\\.db(-wal|-shm|-journal)?");
@@ -37,7 +41,7 @@ final class StoreDirectory {
     private final Path tables;
     private final Path log;
 
-    StoreDirectory(FileSystem files, Path directory) {
+    public StoreDirectory(FileSystem files, Path directory) {
         this.files = files;
         this.directory = directory;
         this.tables = TableFiles.in(directory).directory();
@@ -82,7 +86,7 @@ final class StoreDirectory {
     }
 
     /** Whether nothing of a store is there, be it complete or not. Others may have folders of the same names. */
-    boolean isFree() throws IOException {
+    public boolean isFree() throws IOException {
         if (!files.exists(directory)) {
             return true;
         }
@@ -124,7 +128,7 @@ final class StoreDirectory {
     }
 
     /** Leaves nothing of a store in the directory but the file of this name, if there is one. */
-    void clear(String kept) throws IOException {
+    public void clear(String kept) throws IOException {
         if (isComplete()) {
             files.delete(directory.resolve(ManifestFormat.CURRENT));
             files.syncDirectory(directory);

@@ -100,7 +100,7 @@ final class FrameHeader {
         return switch (verb) {
             case HELLO, HELLO_ACK, HELLO_REJECT -> HELLO_VERSION;
             case FIGURES -> 5;
-            case TURN, CHANGES -> 6;
+            case TURN, CHANGES, SCAN_INDEX -> 6;
             default -> VERSION;
         };
     }

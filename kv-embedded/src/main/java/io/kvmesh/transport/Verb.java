@@ -38,6 +38,8 @@ public enum Verb {
 
     /** Asks a replica for the keys that have changed, or tells them to a watch. */
     CHANGES(34),
+    /** Asks for the first entries of a range of an index, or how far the index is built. */
+    SCAN_INDEX(35),
     MERKLE(40),
     /** The raw echo that benchmarks compare with. */
     ECHO(60),

@@ -1,0 +1,52 @@
+package io.kvmesh.api;
+
+import java.time.Duration;
+
+/**
+ * Finds the entries of a map by a field of their values. Immutable, safe for any thread.
+ *
+ * <pre>{@code
+ * KvIndex<String, User, String> byCity = users.index(Field.of(User::city));
+ * byCity.equalTo("Rome").stream().forEach(System.out::println);
+ * }</pre>
+ *
+ * <p>A query is a {@link KvScan}, ordered by term and then by key, at the read level of the map's view. Each result
+ * matches as {@link KvMap#get} would have shown it at some moment during the query. An entry that matches with one term
+ * all the time is returned exactly once.
+ *
+ * <p>Not guaranteed: a common moment for all results. An entry whose term changes during the query may be missed or
+ * returned twice. A range over a collection returns an entry once for each distinct element that matches. Terms are
+ * ordered by their first 1,024 bytes. A value with more than 4 MiB of index entries, or whose field has another type
+ * than the index, is not found.
+ *
+ * <p>While too few replicas have built the index, a query waits for the operation timeout and then throws {@link
+ * UnavailableException}. A query of an index that was dropped throws {@link IllegalStateException}.
+ *
+ * @param <T> the terms
+ */
+public interface KvIndex<K, V, T> {
+
+    /** The entries with this term, in the order of their keys. Nothing is read yet. */
+    KvScan<K, V> equalTo(T term);
+
+    /**
+     * The entries with a term in this range. Nothing is read yet.
+     *
+     * @throws IllegalArgumentException if the range ends before it begins, or a bound has more than 1,024 bytes
+     */
+    KvScan<K, V> in(KeyRange<T> terms);
+
+    /**
+     * Waits until all living members have built the index.
+     *
+     * @return false if the timeout has passed before
+     */
+    boolean awaitReady(Duration timeout);
+
+    /**
+     * Removes the index from all members, and leaves the map as it is. Idempotent.
+     *
+     * @throws KvException if no majority answers
+     */
+    void drop();
+}

@@ -1,0 +1,171 @@
+package io.kvmesh.codec;
+
+import java.math.BigInteger;
+import java.security.MessageDigest;
+import java.security.NoSuchAlgorithmException;
+import java.time.Duration;
+import java.time.Instant;
+import java.time.LocalDate;
+import java.time.LocalDateTime;
+import java.time.LocalTime;
+import java.util.Arrays;
+import java.util.Locale;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The types of index terms, and their bytes: docs/formats/indexes.md. The unsigned order of the bytes is that of the
+ * terms, and no term is a prefix of another one. The codes are part of the format.
+ *
+ * <p>All integers are indexed as {@code long}, and all floats as {@code double}, so widening a field keeps its index.
+ */
+public enum TermType {
+    BOOLEAN(1, Boolean.class, 1),
+    CHAR(2, Character.class, 2),
+    LONG(3, Long.class, 8),
+    DOUBLE(4, Double.class, 8),
+    /** Also enums, by their names. */
+    STRING(5, String.class, 0),
+    BYTES(6, byte[].class, 0),
+    BIGINTEGER(7, BigInteger.class, 0),
+    UUID(8, java.util.UUID.class, 16),
+    INSTANT(9, Instant.class, 12),
+    DURATION(10, Duration.class, 12),
+    LOCALDATE(11, LocalDate.class, 8),
+    LOCALTIME(12, LocalTime.class, 8),
+    LOCALDATETIME(13, LocalDateTime.class, 16);
+
+    /** Of a longer term the rest is replaced by a hash, which keeps equality and loses the order. */
+    public static final int ORDERED_BYTES_MAX = 1_024;
+
+    private static final int HASH_BYTES = 32;
+
+    private final int code;
+    private final Class<?> type;
+
+    /** 0 if the size varies. */
+    private final int sizeBytes;
+
+    TermType(int code, Class<?> type, int sizeBytes) {
+        this.code = code;
+        this.type = type;
+        this.sizeBytes = sizeBytes;
+    }
+
+    /** The type under which objects of a class are indexed; null if they cannot be. */
+    public static @Nullable TermType of(Class<?> declared) {
+        Class<?> boxed = KeyCodecs.boxed(declared);
+        if (DeclaredType.widens(boxed, Long.class)) {
+            return LONG;
+        }
+        if (boxed == Float.class) {
+            return DOUBLE;
+        }
+        if (Enum.class.isAssignableFrom(boxed)) {
+            return STRING;
+        }
+        return Arrays.stream(values())
+                .filter(each -> each.type == boxed)
+                .findFirst()
+                .orElse(null);
+    }
+
+    static TermType ofCode(int code) {
+        if (code < 1 || code > values().length) {
+            throw new MalformedBytesException("a term has the unknown type " + code);
+        }
+        return values()[code - 1];
+    }
+
+    int code() {
+        return code;
+    }
+
+    /** The class as which tools parse such terms. */
+    public Class<?> type() {
+        return type;
+    }
+
+    /** The bytes of a term; null if the object is of another type. Numbers are widened as readers widen them. */
+    public byte @Nullable [] encode(Object term) {
+        Object widened = term instanceof Enum<?> constant ? constant.name() : term;
+        if (DeclaredType.widens(widened.getClass(), type)) {
+            widened =
+                    this == LONG ? (Object) ((Number) widened).longValue() : (Object) ((Number) widened).doubleValue();
+        }
+        if (!type.isInstance(widened)) {
+            return null;
+        }
+        if (this == STRING || this == BYTES) {
+            byte[] bytes = plainBytes(widened);
+            return delimited(bytes, 0, bytes.length);
+        }
+        ByteWriter out = new ByteWriter(sizeBytes);
+        KeyCodecs.builtIn(type, "term").write(out, widened);
+        if (out.length() <= Integer.BYTES + ORDERED_BYTES_MAX) {
+            return out.finish();
+        }
+        return shortened(out.array(), 0, out.length(), Integer.BYTES + ORDERED_BYTES_MAX);
+    }
+
+    /** Whether a term compares rightly with all others, so that it can bound a range. */
+    public static boolean isOrdered(Object term) {
+        if (term instanceof BigInteger number) {
+            return number.abs().bitLength() <= Byte.SIZE * ORDERED_BYTES_MAX;
+        }
+        return !(term instanceof String || term instanceof byte[]) || plainBytes(term).length <= ORDERED_BYTES_MAX;
+    }
+
+    private static byte[] plainBytes(Object term) {
+        return term instanceof String text ? Utf8.encode(text) : (byte[]) term;
+    }
+
+    /** The term of a text or a byte array: each zero is followed by FF, and two zeros end it. */
+    static byte[] delimited(byte[] bytes, int offset, int length) {
+        byte[] plain = length > ORDERED_BYTES_MAX ? shortened(bytes, offset, length, ORDERED_BYTES_MAX) : bytes;
+        int from = length > ORDERED_BYTES_MAX ? 0 : offset;
+        int to = length > ORDERED_BYTES_MAX ? plain.length : offset + length;
+        ByteWriter out = new ByteWriter(to - from + 2);
+        for (int i = from; i < to; i++) {
+            out.putByte(plain[i]);
+            if (plain[i] == 0) {
+                out.putByte(0xFF);
+            }
+        }
+        return out.putShort(0).finish();
+    }
+
+    private static byte[] shortened(byte[] bytes, int offset, int length, int keptBytes) {
+        MessageDigest hash;
+        try {
+            hash = MessageDigest.getInstance("SHA-256");
+        } catch (NoSuchAlgorithmException e) {
+            throw new IllegalStateException("every Java platform has SHA-256", e);
+        }
+        hash.update(bytes, offset, length);
+        return new ByteWriter(keptBytes + HASH_BYTES)
+                .putBytes(bytes, offset, keptBytes)
+                .putBytes(hash.digest())
+                .finish();
+    }
+
+    /** Steps over one term. */
+    public void skip(ByteReader in) {
+        if (sizeBytes > 0) {
+            in.skip(sizeBytes);
+        } else if (this == BIGINTEGER) {
+            long magnitudeBytes = Math.abs((long) (in.readInt() ^ Integer.MIN_VALUE));
+            in.skip(magnitudeBytes > ORDERED_BYTES_MAX ? ORDERED_BYTES_MAX + HASH_BYTES : (int) magnitudeBytes);
+        } else {
+            boolean ended = false;
+            while (!ended) {
+                ended = in.readByte() == 0 && in.readByte() == 0;
+            }
+        }
+    }
+
+    /** The name that tools use: {@code string}, {@code long}, {@code localdate}. */
+    @Override
+    public String toString() {
+        return name().toLowerCase(Locale.ROOT);
+    }
+}

@@ -1,0 +1,287 @@
+package io.kvmesh.coordinator;
+
+import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.api.ReadTimeoutException;
+import io.kvmesh.index.IndexDefinition;
+import io.kvmesh.index.IndexRead;
+import io.kvmesh.index.IndexRequest;
+import io.kvmesh.index.IndexRequest.Reply;
+import io.kvmesh.index.LocalIndexes;
+import io.kvmesh.membership.ClusterView;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.replica.KeyService.DiskAccess;
+import io.kvmesh.runtime.Signal;
+import java.util.ArrayList;
+import java.util.BitSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.LongAdder;
+import org.jspecify.annotations.Nullable;
+
+/** Sends the requests of indexes to members. Safe for any thread. */
+public final class IndexClient {
+    static final long PAUSE_NANOS_MIN = TimeUnit.MILLISECONDS.toNanos(1);
+    static final long PAUSE_NANOS_MAX = TimeUnit.MILLISECONDS.toNanos(100);
+    private static final int SAMPLE_PAGES = 4;
+    private static final int VERSION_WITH_INDEXES = 6;
+
+    final CoordinatorContext context;
+    final LocalIndexes local;
+    final LongAdder pages = new LongAdder();
+    final LongAdder rereads = new LongAdder();
+    private final Coordinator coordinator;
+    private final AtomicInteger told = new AtomicInteger();
+
+    /** Of the last view that a query has used. */
+    private volatile @Nullable Groups groups;
+
+    /** One index of one map, read at one level. */
+    public record Target(MapDescriptor map, IndexDefinition definition, ConsistencyLevel level) {
+        public long id() {
+            return definition.idIn(map.id());
+        }
+
+        @Override
+        public String toString() {
+            return "index '" + definition + "' of map '" + map.givenName() + "'";
+        }
+    }
+
+    /** The partitions of one view, grouped by their replicas. Immutable. */
+    static final class Groups {
+        final ClusterView view;
+        final List<BitSet> partitions = new ArrayList<>();
+        private final int[] byPartition;
+
+        private Groups(ClusterView view) {
+            this.view = view;
+            byPartition = new int[view.ring().partitions()];
+            Map<List<List<NodeId>>, Integer> numbers = new LinkedHashMap<>();
+            for (int partition = 0; partition < byPartition.length; partition++) {
+                int group = numbers.computeIfAbsent(view.replicasByRing(partition), absent -> partitions.size());
+                if (group == partitions.size()) {
+                    partitions.add(new BitSet());
+                }
+                partitions.get(group).set(partition);
+                byPartition[partition] = group;
+            }
+        }
+
+        int of(int partition) {
+            return byPartition[partition];
+        }
+    }
+
+    /** The replies to one request to each of some members. Guarded by its own monitor. */
+    static final class Replies extends Signal implements BulkReadClient.Listener<Reply> {
+        private final List<NodeId> awaited;
+        private final boolean needsAllPages;
+        private final SortedMap<NodeId, Reply> given = new TreeMap<>();
+        private final SortedMap<NodeId, String> failures = new TreeMap<>();
+
+        /** @param needsAllPages whether the signal fires as soon as one member gives no page */
+        private Replies(List<NodeId> members, boolean needsAllPages) {
+            this.awaited = new ArrayList<>(members);
+            this.needsAllPages = needsAllPages;
+            if (members.isEmpty()) {
+                fire();
+            }
+        }
+
+        @Override
+        public synchronized void onReply(NodeId from, Reply reply) {
+            given.put(from, reply);
+            end(from, reply.page() != null);
+        }
+
+        @Override
+        public synchronized void onFailure(NodeId from, String reason) {
+            failures.put(from, reason);
+            end(from, false);
+        }
+
+        private void end(NodeId from, boolean hasPage) {
+            awaited.remove(from);
+            if (awaited.isEmpty() || (needsAllPages && !hasPage)) {
+                fire();
+            }
+        }
+
+        /** What has come so far, as a copy. */
+        synchronized Outcome outcome() {
+            return new Outcome(new TreeMap<>(given), new TreeMap<>(failures), List.copyOf(awaited));
+        }
+    }
+
+    /** @param failures in words that follow the member's name */
+    record Outcome(SortedMap<NodeId, Reply> replies, SortedMap<NodeId, String> failures, List<NodeId> silent) {}
+
+    public IndexClient(Coordinator coordinator, LocalIndexes local) {
+        this.coordinator = coordinator;
+        this.context = coordinator.context();
+        this.local = local;
+    }
+
+    /** See {@link ClusterView#requireNoOlderMember}. */
+    public void requireNoOlderMember() {
+        context.view().get().requireNoOlderMember("an index");
+    }
+
+    /**
+     * Asks each living member that holds records how far it has built an index. A member that does not reply within the
+     * operation timeout counts as one that has not begun.
+     */
+    public SortedMap<NodeId, Reply> status(MapDescriptor map, long index) {
+        return status(map, index, context.clock().monotonicNanos() + context.operationTimeoutNanos());
+    }
+
+    private SortedMap<NodeId, Reply> status(MapDescriptor map, long index, long deadlineNanos) {
+        ClusterView view = context.view().get();
+        SortedMap<NodeId, IndexRequest> requests = new TreeMap<>();
+        holders(view).forEach(member -> requests.put(member, IndexRequest.status(index)));
+        Replies replies = send(map, view, requests, false, deadlineNanos);
+        await(replies, deadlineNanos);
+        SortedMap<NodeId, Reply> all = replies.outcome().replies;
+        requests.keySet().forEach(member -> all.putIfAbsent(member, new Reply(null, 0, 0)));
+        return all;
+    }
+
+    private List<NodeId> holders(ClusterView view) {
+        return context.isAlone()
+                ? List.of(context.self())
+                : view.ring().members().stream().filter(view::isAlive).toList();
+    }
+
+    /**
+     * Waits until each living member serves an index, or the timeout has passed.
+     *
+     * @param check runs before each round, and throws to end the wait
+     */
+    public boolean awaitBuilt(Target target, long timeoutNanos, Runnable check) {
+        long startNanos = context.clock().monotonicNanos();
+        for (long pauseNanos = PAUSE_NANOS_MIN; ; pauseNanos = Math.min(PAUSE_NANOS_MAX, 2 * pauseNanos)) {
+            check.run();
+            long nowNanos = context.clock().monotonicNanos();
+            long leftNanos = timeoutNanos - (nowNanos - startNanos);
+            // The last round gets a little time even if none is left, so that a timeout of zero can say yes.
+            long roundNanos = Math.min(context.operationTimeoutNanos(), Math.max(leftNanos, PAUSE_NANOS_MAX));
+            SortedMap<NodeId, Reply> replies = status(target.map, target.id(), nowNanos + roundNanos);
+            if (!replies.isEmpty() && replies.values().stream().allMatch(reply -> reply.page() != null)) {
+                return true;
+            }
+            nowNanos = context.clock().monotonicNanos();
+            leftNanos = timeoutNanos - (nowNanos - startNanos);
+            if (leftNanos <= 0) {
+                return false;
+            }
+            await(new Signal(), nowNanos + Math.min(leftNanos, pauseNanos));
+        }
+    }
+
+    /** Names an index to all other living members, which read the definitions if they lack it. Does not wait. */
+    public void tellAll(MapDescriptor map, long index) {
+        tell(others(), map, index);
+    }
+
+    /** As {@link #tellAll}, to one member after the other. */
+    public void tellNext(MapDescriptor map, long index) {
+        List<NodeId> others = others();
+        if (!others.isEmpty()) {
+            tell(List.of(others.get(Math.floorMod(told.getAndIncrement(), others.size()))), map, index);
+        }
+    }
+
+    private List<NodeId> others() {
+        ClusterView view = context.view().get();
+        return view.members().keySet().stream()
+                .filter(member -> !member.equals(context.self()) && view.isAlive(member))
+                .toList();
+    }
+
+    private void tell(List<NodeId> members, MapDescriptor map, long index) {
+        SortedMap<NodeId, IndexRequest> requests = new TreeMap<>();
+        members.forEach(member -> requests.put(member, IndexRequest.status(index)));
+        long deadlineNanos = context.clock().monotonicNanos() + context.operationTimeoutNanos();
+        send(map, context.view().get(), requests, false, deadlineNanos);
+    }
+
+    /** The first values of a map in the order of storage: some hundreds, unless they are large. */
+    public List<byte[]> sample(MapDescriptor map, ConsistencyLevel level) {
+        MapScan scan = coordinator.scan(map, level);
+        List<byte[]> values = new ArrayList<>();
+        for (int page = 0; page < SAMPLE_PAGES; page++) {
+            scan.nextRecords().forEach(found -> values.add(found.cell().value()));
+        }
+        return values;
+    }
+
+    /** The wall time that says which values have expired. */
+    public long nowMicros() {
+        return context.stamps().nowMicros();
+    }
+
+    /** How many pages were read. */
+    public long pages() {
+        return pages.sum();
+    }
+
+    /** How many results were read again, since replicas differed. */
+    public long rereads() {
+        return rereads.sum();
+    }
+
+    /** Sends to the other members first. This member serves its request in the calling thread. */
+    Replies send(
+            MapDescriptor map,
+            ClusterView view,
+            SortedMap<NodeId, IndexRequest> requests,
+            boolean needsAllPages,
+            long deadlineNanos) {
+        Replies replies = new Replies(List.copyOf(requests.keySet()), needsAllPages);
+        IndexRequest own = requests.get(context.self());
+        if (own != null && context.isAlone()) {
+            replies.onReply(context.self(), local.read(map.id(), own));
+            return replies;
+        }
+        BulkReadClient client = new BulkReadClient(context, map, view.epoch(), deadlineNanos);
+        requests.forEach((member, request) -> {
+            if (member.equals(context.self())) {
+                return;
+            }
+            int version = context.messenger().versionWith(member);
+            if (version != 0 && version < VERSION_WITH_INDEXES) {
+                replies.onFailure(member, "runs an older release");
+            } else {
+                client.send(List.of(member), new IndexRead(local, request), DiskAccess.ALLOWED, replies);
+            }
+        });
+        if (own != null) {
+            client.send(List.of(context.self()), new IndexRead(local, own), DiskAccess.ALLOWED, replies);
+        }
+        return replies;
+    }
+
+    @SuppressWarnings("ReferenceEquality") // each change makes another view
+    Groups groups(ClusterView view) {
+        Groups known = groups;
+        if (known == null || known.view != view) {
+            known = new Groups(view);
+            groups = known;
+        }
+        return known;
+    }
+
+    void await(Signal signal, long untilNanos) {
+        try {
+            context.blocking().await(signal, untilNanos);
+        } catch (InterruptedException e) {
+            throw new ReadTimeoutException("the wait for an index was interrupted", e);
+        }
+    }
+}

@@ -1,0 +1,163 @@
+package io.kvmesh.index;
+
+import io.kvmesh.api.Durability;
+import io.kvmesh.api.KvException;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.MapId;
+import io.kvmesh.model.Mutation;
+import io.kvmesh.model.Version;
+import io.kvmesh.storage.StorageConfig;
+import io.kvmesh.storage.StorageConfig.CompactionLimits;
+import io.kvmesh.storage.StorageEngine;
+import io.kvmesh.storage.StoreDirectory;
+import io.kvmesh.storage.WriteCallback;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The entries of all indexes of a member, in a storage engine of their own with one map for each index. Safe for any
+ * thread.
+ *
+ * <p>Entries are never replicated, so their timestamps come from a counter, and compaction purges tombstones at once.
+ */
+final class EntryStore {
+    /** Enough for the entries of any one value. */
+    private static final long MEMTABLE_BYTES_MIN = IndexDefinition.VALUE_ENTRIES_BYTES_MAX;
+
+    /** The indexes get this part of the memory that the maps have, in addition to it. */
+    private static final int MEMORY_DIVISOR = 4;
+
+    private static final int LOG_SEGMENT_BYTES = 4 << 20;
+    private static final int BATCH_BYTES_MAX = 32 << 10;
+
+    /** A loss of power discards the indexes, so syncs only keep the dirty pages few. */
+    private static final long SYNC_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(10);
+
+    private static final String MAP_PREFIX = "index-";
+    private static final byte[] NO_VALUE = {};
+
+    final StorageEngine engine;
+    private final AtomicLong timestamp;
+    private final AtomicLong lastNumber = new AtomicLong();
+
+    /** @param kept the numbers of the maps that are still in use; the others are deleted */
+    EntryStore(StorageEngine engine, Set<Long> kept) {
+        this.engine = engine;
+        this.timestamp = new AtomicLong(engine.timestampMicrosMax());
+        engine.repairedUntil((map, first, last) -> Long.MAX_VALUE);
+        engine.droppedMaps().start(map -> {});
+        for (MapDescriptor map : engine.maps()) {
+            long number = Long.parseLong(map.name().substring(MAP_PREFIX.length()));
+            lastNumber.accumulateAndGet(number, Math::max);
+            if (!kept.contains(number)) {
+                engine.droppedMaps().add(map.id());
+            }
+        }
+    }
+
+    /** The settings of the engine beside a store with these. */
+    static StorageConfig configBeside(StorageConfig store) {
+        long memtableBytes = Math.max(MEMTABLE_BYTES_MIN, store.memtableBytes() / MEMORY_DIVISOR);
+        return new StorageConfig(
+                store.directory().resolve(StoreDirectory.INDEXES),
+                1,
+                Durability.PERIODIC,
+                SYNC_INTERVAL_NANOS,
+                memtableBytes,
+                Math.min(LOG_SEGMENT_BYTES, store.logSegmentBytes()),
+                store.blockBytes(),
+                store.blockCacheBytes() / MEMORY_DIVISOR,
+                CompactionLimits.of(0, store.limits().bytesPerSecond(), memtableBytes));
+    }
+
+    /** Creates an empty map, and returns its number. */
+    long createMap() {
+        long number = lastNumber.incrementAndGet();
+        engine.createMap(MapDescriptor.of(MAP_PREFIX + number, "entry.1", "empty.1"));
+        return number;
+    }
+
+    long diskBytes() {
+        return engine.info().disk().totalBytes();
+    }
+
+    static MapId mapOf(long number) {
+        return MapId.ofName(MAP_PREFIX + number);
+    }
+
+    /**
+     * Adds entries. They survive a crash of the process when this returns.
+     *
+     * @return false if the engine asks its writers to slow down
+     * @throws KvException if some of them were refused
+     */
+    boolean add(MapId map, List<Key> entries) {
+        return entries.isEmpty() || write(map, entries, Cell.of(NO_VALUE, nextVersion()));
+    }
+
+    /** @throws KvException if some of them stay */
+    void remove(MapId map, List<Key> entries) {
+        if (!entries.isEmpty()) {
+            write(map, entries, Cell.tombstone(nextVersion()));
+        }
+    }
+
+    private Version nextVersion() {
+        return new Version(timestamp.incrementAndGet(), engine.nodeId());
+    }
+
+    private boolean write(MapId map, List<Key> entries, Cell cell) {
+        if (entries.size() == 1) {
+            Outcome outcome = new Outcome();
+            engine.write(new Mutation(map, entries.get(0), cell), outcome);
+            return outcome.check();
+        }
+        boolean keepsUp = true;
+        List<Mutation> batch = new ArrayList<>();
+        int bytes = 0;
+        for (int i = 0; i < entries.size(); i++) {
+            batch.add(new Mutation(map, entries.get(i), cell));
+            bytes += entries.get(i).length();
+            if (i == entries.size() - 1
+                    || bytes >= BATCH_BYTES_MAX
+                    || batch.size() == StorageEngine.BATCH_RECORDS_MAX) {
+                Outcome outcome = new Outcome();
+                engine.writeAll(batch, outcome);
+                keepsUp &= outcome.check();
+                batch = new ArrayList<>();
+                bytes = 0;
+            }
+        }
+        return keepsUp;
+    }
+
+    /** With periodic syncs the engine refuses within the call. Only the acknowledgement can come later. */
+    private static final class Outcome implements WriteCallback {
+        private volatile boolean acknowledged;
+        private volatile @Nullable KvException failure;
+
+        @Override
+        public void onWritten(@Nullable Version newer) {
+            acknowledged = true;
+        }
+
+        @Override
+        public void onFailed(KvException reason) {
+            failure = reason;
+        }
+
+        boolean check() {
+            KvException reason = failure;
+            if (reason != null) {
+                throw reason;
+            }
+            return acknowledged;
+        }
+    }
+}

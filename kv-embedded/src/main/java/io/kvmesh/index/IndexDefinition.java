@@ -1,0 +1,178 @@
+package io.kvmesh.index;
+
+import io.kvmesh.codec.ByteReader;
+import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.codec.FieldPath;
+import io.kvmesh.codec.FieldReader;
+import io.kvmesh.codec.MalformedBytesException;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.MapId;
+import io.kvmesh.model.Murmur3;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Collection;
+import java.util.Collections;
+import java.util.List;
+import java.util.stream.Collectors;
+
+/**
+ * The one or two fields of an index, and the entries that they give a record. Immutable.
+ *
+ * <p>An entry is a key of partition 0: a term of each field, then the user's key. So entries are ordered by their terms
+ * and then by their keys.
+ */
+public final class IndexDefinition {
+    /** The entries of one value may take so much memory. A value with more has none. */
+    static final long VALUE_ENTRIES_BYTES_MAX = 4L << 20;
+
+    static final int ENTRY_OVERHEAD_BYTES = 64;
+    private static final int FIELDS_MAX = 2;
+    private static final List<byte[]> NO_SECOND_TERM = List.of(new byte[0]);
+
+    private final List<FieldPath> fields;
+    private final byte[] bytes;
+
+    /**
+     * The entries of one record.
+     *
+     * @param keys ascending
+     * @param isComplete false if something in the value could not be indexed
+     */
+    record Entries(List<Key> keys, boolean isComplete) {
+        static final Entries NONE = new Entries(List.of(), true);
+
+        boolean contains(Key entry) {
+            return Collections.binarySearch(keys, entry) >= 0;
+        }
+
+        List<Key> without(Entries others) {
+            List<Key> rest = new ArrayList<>(keys.size());
+            for (Key entry : keys) {
+                if (!others.contains(entry)) {
+                    rest.add(entry);
+                }
+            }
+            return rest;
+        }
+    }
+
+    /** @throws IllegalArgumentException unless there are one or two fields */
+    public IndexDefinition(List<FieldPath> fields) {
+        if (fields.isEmpty() || fields.size() > FIELDS_MAX) {
+            throw new IllegalArgumentException("an index has one field or two, not " + fields.size());
+        }
+        this.fields = List.copyOf(fields);
+        ByteWriter out = new ByteWriter(64).putByte(fields.size());
+        fields.forEach(field -> field.putTo(out));
+        this.bytes = out.toBytes();
+    }
+
+    /** @throws MalformedBytesException if the bytes are not those of {@link #bytes} */
+    public static IndexDefinition of(byte[] bytes) {
+        ByteReader in = new ByteReader(bytes);
+        int count = in.readUnsignedByte();
+        if (count < 1 || count > FIELDS_MAX) {
+            throw new MalformedBytesException("an index has " + count + " fields");
+        }
+        List<FieldPath> fields = new ArrayList<>();
+        for (int i = 0; i < count; i++) {
+            fields.add(FieldPath.readFrom(in));
+        }
+        return new IndexDefinition(fields);
+    }
+
+    /** Shared: read only. */
+    public byte[] bytes() {
+        return bytes;
+    }
+
+    public List<FieldPath> fields() {
+        return fields;
+    }
+
+    /** The paths of its fields, with a comma between them. */
+    public String name() {
+        return fields.stream().map(FieldPath::name).collect(Collectors.joining(","));
+    }
+
+    /** The number by which requests and tokens name this index of a map. */
+    public long idIn(MapId map) {
+        return Murmur3.hash128(new ByteWriter(Long.BYTES + bytes.length)
+                        .putLong(map.value())
+                        .putBytes(bytes)
+                        .finish())
+                .high();
+    }
+
+    /** Whether an application that asks for the other definition gets this index: see {@link FieldPath#putIdentity}. */
+    public boolean serves(IndexDefinition other) {
+        return Arrays.equals(identity(), other.identity());
+    }
+
+    private byte[] identity() {
+        ByteWriter out = new ByteWriter(bytes.length);
+        fields.forEach(field -> field.putIdentity(out));
+        return out.toBytes();
+    }
+
+    /** Whether a value gives this entry, which may have any partition. */
+    public boolean matches(Key entry, byte[] value) {
+        return entriesOf(recordOf(entry, 0), value).contains(Key.of(0, entry.userKey()));
+    }
+
+    /** The key of the record that an entry names. */
+    public Key recordOf(Key entry, int partition) {
+        return Key.of(partition, userKeyOf(entry));
+    }
+
+    byte[] userKeyOf(Key entry) {
+        ByteReader in = new ByteReader(entry.bytes());
+        in.skip(Key.PARTITION_BYTES);
+        fields.forEach(field -> field.type().skip(in));
+        return in.readBytes(in.remaining());
+    }
+
+    Entries entriesOf(Key key, byte[] value) {
+        FieldReader.Terms first = FieldReader.read(fields.get(0), value);
+        boolean isComplete = first.isComplete();
+        Collection<byte[]> seconds = NO_SECOND_TERM;
+        if (fields.size() > 1) {
+            FieldReader.Terms second = FieldReader.read(fields.get(1), value);
+            isComplete &= second.isComplete();
+            seconds = second.all();
+        }
+        List<Key> keys = new ArrayList<>(first.all().size());
+        long totalBytes = 0;
+        for (byte[] firstTerm : first.all()) {
+            for (byte[] secondTerm : seconds) {
+                int length = firstTerm.length + secondTerm.length + key.length();
+                totalBytes += length + ENTRY_OVERHEAD_BYTES;
+                if (totalBytes > VALUE_ENTRIES_BYTES_MAX) {
+                    return new Entries(List.of(), false);
+                }
+                keys.add(Key.ofStorageBytes(new ByteWriter(length)
+                        .putShort(0)
+                        .putBytes(firstTerm)
+                        .putBytes(secondTerm)
+                        .putBytes(key.bytes(), Key.PARTITION_BYTES, key.length() - Key.PARTITION_BYTES)
+                        .finish()));
+            }
+        }
+        return new Entries(keys, isComplete);
+    }
+
+    @Override
+    public boolean equals(Object other) {
+        return other instanceof IndexDefinition that && Arrays.equals(bytes, that.bytes);
+    }
+
+    @Override
+    public int hashCode() {
+        return Arrays.hashCode(bytes);
+    }
+
+    @Override
+    public String toString() {
+        return name();
+    }
+}

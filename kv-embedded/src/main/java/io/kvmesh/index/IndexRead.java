@@ -1,0 +1,74 @@
+package io.kvmesh.index;
+
+import io.kvmesh.codec.ByteReader;
+import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.index.IndexRequest.Reply;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.MapId;
+import io.kvmesh.model.RingEpoch;
+import io.kvmesh.replica.BulkRead;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
+import io.kvmesh.replica.RingFence;
+import io.kvmesh.storage.StorageEngine;
+import io.kvmesh.transport.Verb;
+
+/** An {@link IndexRequest} on its way to a replica, with the indexes that serve it on this member. Immutable. */
+public record IndexRead(LocalIndexes indexes, IndexRequest request) implements BulkRead<Reply> {
+
+    /** @param from the key of the request's head */
+    public static IndexRead readFrom(LocalIndexes indexes, Key from, ByteReader reader) {
+        return new IndexRead(indexes, IndexRequest.readFrom(from, reader));
+    }
+
+    @Override
+    public Reply read(StorageEngine engine, MapId map) {
+        return indexes.read(map, request);
+    }
+
+    @Override
+    public RingFence.Verdict admit(RingFence fence, RingEpoch epoch) {
+        RingFence.Verdict verdict = RingFence.Verdict.SERVED;
+        for (int partition = request.partitions().nextSetBit(0);
+                partition >= 0 && verdict == RingFence.Verdict.SERVED;
+                partition = request.partitions().nextSetBit(partition + 1)) {
+            verdict = fence.admitRead(partition, epoch);
+        }
+        return verdict;
+    }
+
+    @Override
+    public Verb verb() {
+        return Verb.SCAN_INDEX;
+    }
+
+    @Override
+    public int bytes() {
+        return request.bytes();
+    }
+
+    @Override
+    public void putTo(ByteWriter to, RingEpoch epoch, MapDescriptor map) {
+        request.putTo(to, epoch, map);
+    }
+
+    @Override
+    public ReplyStatus replyStatus() {
+        return ReplyStatus.SCANNED;
+    }
+
+    @Override
+    public int replyBytes(Reply reply) {
+        return reply.bytes();
+    }
+
+    @Override
+    public void putReply(ByteWriter to, Reply reply) {
+        reply.putTo(to);
+    }
+
+    @Override
+    public Reply readReply(ByteReader from) {
+        return Reply.readFrom(from);
+    }
+}

@@ -1,0 +1,108 @@
+package io.kvmesh.index;
+
+import io.kvmesh.codec.ByteReader;
+import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.codec.MalformedBytesException;
+import io.kvmesh.model.MapId;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.runtime.FileSystem;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * The file {@code STATE} in the directory of the indexes: which indexes there are, and which run of the store has kept
+ * them. Immutable. Its bytes are in docs/formats/indexes.md.
+ *
+ * @param generation of the store that wrote the file; {@link #NO_GENERATION} if its indexes must be built again
+ * @param boot the run of the machine; empty if that is not known
+ * @param isClosed whether the logs of the store and of the indexes were synced, and the indexes closed
+ */
+record IndexState(NodeId node, long generation, String boot, boolean isClosed, List<Listed> indexes) {
+    static final long NO_GENERATION = -1;
+
+    private static final String FILE = "STATE";
+    private static final String TEMPORARY = "STATE.tmp";
+    private static final int VERSION = 1;
+    private static final int BYTES_MAX = 64 << 20;
+
+    /** @param number of the map that has its entries */
+    record Listed(MapId map, long number, boolean isBuilt, IndexDefinition definition) {}
+
+    /**
+     * Whether the indexes have an entry for each record. That fails if any run of the store has not kept them, or if a
+     * loss of power may have cut the two logs at different places.
+     */
+    boolean isTrustedBy(NodeId store, long generationBefore, String presentBoot) {
+        boolean hasKeptPower = isClosed || (!boot.isEmpty() && boot.equals(presentBoot));
+        return node.equals(store) && generation == generationBefore && hasKeptPower;
+    }
+
+    static boolean existsIn(FileSystem files, Path directory) {
+        return files.exists(directory.resolve(FILE));
+    }
+
+    /** @throws MalformedBytesException if the file is damaged, or a later release wrote it */
+    static IndexState load(FileSystem files, Path directory) throws IOException {
+        try (FileSystem.ReadFile file = files.open(directory.resolve(FILE))) {
+            byte[] bytes = new byte[(int) Math.min(BYTES_MAX, file.sizeBytes())];
+            file.readFully(0, bytes, 0, bytes.length);
+            return decode(bytes);
+        }
+    }
+
+    static IndexState decode(byte[] bytes) {
+        ByteReader in = new ByteReader(bytes);
+        if (in.readInt() != ByteReader.checksum(bytes, Integer.BYTES, in.remaining())) {
+            throw new MalformedBytesException("the checksum of the file " + FILE + " is wrong");
+        }
+        int version = in.readUnsignedByte();
+        if (version != VERSION) {
+            throw new MalformedBytesException("the file " + FILE + " has the unknown version " + version);
+        }
+        NodeId node = new NodeId(in.readLong());
+        long generation = in.readLong();
+        String boot = in.readString();
+        boolean isClosed = in.readUnsignedByte() == 1;
+        List<Listed> indexes = new ArrayList<>();
+        for (int left = in.readCount(2 * Long.BYTES); left > 0; left--) {
+            indexes.add(new Listed(
+                    new MapId(in.readLong()),
+                    in.readLong(),
+                    in.readUnsignedByte() == 1,
+                    IndexDefinition.of(in.readSizedBytes())));
+        }
+        return new IndexState(node, generation, boot, isClosed, indexes);
+    }
+
+    byte[] encode() {
+        ByteWriter out = new ByteWriter(256).putInt(0).putByte(VERSION);
+        out.putLong(node.value()).putLong(generation).putString(boot).putByte(isClosed ? 1 : 0);
+        out.putInt(indexes.size());
+        for (Listed index : indexes) {
+            out.putLong(index.map.value()).putLong(index.number).putByte(index.isBuilt ? 1 : 0);
+            out.putSizedBytes(index.definition.bytes());
+        }
+        out.setInt(0, ByteReader.checksum(out.array(), Integer.BYTES, out.length() - Integer.BYTES));
+        return out.toBytes();
+    }
+
+    /** Replaces the file in one step, durably. */
+    void save(FileSystem files, Path directory) throws IOException {
+        Path temporary = directory.resolve(TEMPORARY);
+        byte[] bytes = encode();
+        files.delete(temporary);
+        try (FileSystem.AppendFile file = files.create(temporary)) {
+            file.append(bytes, 0, bytes.length);
+            file.sync();
+        }
+        files.rename(temporary, directory.resolve(FILE));
+        files.syncDirectory(directory);
+    }
+
+    static void delete(FileSystem files, Path directory) throws IOException {
+        files.delete(directory.resolve(TEMPORARY));
+        files.delete(directory.resolve(FILE));
+    }
+}

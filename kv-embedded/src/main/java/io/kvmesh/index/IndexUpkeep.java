@@ -1,0 +1,242 @@
+package io.kvmesh.index;
+
+import io.kvmesh.model.Key;
+import io.kvmesh.model.RingEpoch;
+import io.kvmesh.replica.Sweeper;
+import io.kvmesh.replica.Sweeper.Pace;
+import io.kvmesh.storage.CellCursor;
+import io.kvmesh.storage.Clearings;
+import io.kvmesh.storage.StorageEngine;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Builds one {@link LocalIndex}, and sweeps out its stale entries. Guarded by its own monitor, which is not held while
+ * a walk reads.
+ *
+ * <p>The build adds the entries of each record as its cursor shows it, in batches and without the key's lock. The rule
+ * was set before, so each term of a record is either one that the cursor has seen, or one that a later write has added.
+ *
+ * <p>Damage in the map can uncover older records, whose entries were removed. So the index does not serve while the map
+ * has damage, and is built again afterwards.
+ */
+final class IndexUpkeep {
+    private static final long BATCH_BYTES_MAX = 1L << 20;
+    private static final long THROTTLED_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+    private static final long SWEEP_INTERVAL_NANOS = TimeUnit.DAYS.toNanos(1);
+
+    /** After a start or a change of the ring. Partitions that have moved away are dropped by then, as a rule. */
+    private static final long SWEEP_SOON_NANOS = TimeUnit.HOURS.toNanos(1);
+
+    /** So many expiring entries, and as many as the last sweep has left, are worth a sweep. */
+    private static final long EXPIRING_ENTRIES_MIN = 65_536;
+
+    final LocalIndex index;
+    private final StorageEngine records;
+    private final Walkers walkers;
+
+    /** How often the index was declared incomplete. A walk counts only for the attempt in which it began. */
+    private volatile int attempt;
+
+    private volatile boolean isBuilt;
+    private volatile boolean isAbandoned;
+    private Sweeper.@Nullable Walk build;
+    private Sweeper.@Nullable Walk sweep;
+    private long sweepDueNanos;
+    private long entriesAfterSweep;
+    private int clearings;
+    private RingEpoch epoch = RingEpoch.NONE;
+
+    /** @param onBuilt is told when an index has become complete */
+    record Walkers(Sweeper ofRecords, Sweeper ofEntries, Runnable onBuilt) {}
+
+    IndexUpkeep(LocalIndex index, StorageEngine records, Walkers walkers, boolean isBuilt, long nowNanos) {
+        this.index = index;
+        this.records = records;
+        this.walkers = walkers;
+        this.isBuilt = isBuilt;
+        this.sweepDueNanos = nowNanos + SWEEP_SOON_NANOS;
+        this.clearings = hashOfClearings();
+    }
+
+    /** Whether each record had its entries, as long as the map has no damage. */
+    boolean isBuilt() {
+        return isBuilt && !isAbandoned;
+    }
+
+    /** The map was dropped. Another map may get its identity, and would not pass the rule. Takes no lock. */
+    void abandon() {
+        isAbandoned = true;
+    }
+
+    boolean isAbandoned() {
+        return isAbandoned;
+    }
+
+    /** Serves a request, or tells how far the build is. Reads the disk. */
+    IndexRequest.Reply read(IndexRequest request) {
+        int begun = attempt;
+        if (serves()) {
+            IndexRequest.Reply reply = new IndexRequest.Reply(
+                    request.partitions().isEmpty() ? LocalIndexes.NO_RESULTS : index.read(request),
+                    100,
+                    index.skippedValues.sum());
+            // Entries may have gone during the read.
+            if (serves() && attempt == begun) {
+                return reply;
+            }
+        }
+        return new IndexRequest.Reply(null, builtPercent(), index.skippedValues.sum());
+    }
+
+    boolean serves() {
+        return isBuilt() && !hasDamage();
+    }
+
+    private boolean hasDamage() {
+        return records.damages().has(index.map) || records.damages().has(Clearings.MAP.id());
+    }
+
+    private synchronized int builtPercent() {
+        return build == null ? 0 : (int) (100 * build.progress());
+    }
+
+    /** Declares the index incomplete, and stops its walks. */
+    synchronized void invalidate() {
+        isBuilt = false;
+        stopWalks();
+    }
+
+    synchronized void stopWalks() {
+        attempt = attempt + 1;
+        if (build != null) {
+            build.cancel();
+            build = null;
+        }
+        if (sweep != null) {
+            sweep.cancel();
+            sweep = null;
+            entriesAfterSweep = 0;
+        }
+    }
+
+    /** Begins the walk that is due, if any. To be called every few seconds. */
+    synchronized void maintain(long nowNanos, RingEpoch presentEpoch) {
+        if (hasDamage()) {
+            stopWalks();
+        } else if (!isBuilt && build == null) {
+            build = walkers.ofRecords.walk(index.map, Pace.URGENT, 0, new Build(attempt));
+        } else if (isBuilt) {
+            sweepIfDue(nowNanos, presentEpoch);
+        }
+    }
+
+    private void sweepIfDue(long nowNanos, RingEpoch presentEpoch) {
+        if (!presentEpoch.equals(epoch) && sweepDueNanos - nowNanos > SWEEP_SOON_NANOS) {
+            sweepDueNanos = nowNanos + SWEEP_SOON_NANOS;
+        }
+        epoch = presentEpoch;
+        int presentClearings = hashOfClearings();
+        boolean isUrgent = presentClearings != clearings
+                || index.expiringEntries.sum() > Math.max(EXPIRING_ENTRIES_MIN, entriesAfterSweep);
+        if (isUrgent || (sweep == null && nowNanos - sweepDueNanos >= 0)) {
+            if (sweep != null) {
+                sweep.cancel();
+            }
+            clearings = presentClearings;
+            index.expiringEntries.reset();
+            // An urgent sweep that is begun again and again would never reach the last entries.
+            entriesAfterSweep = isUrgent ? Long.MAX_VALUE : entriesAfterSweep;
+            sweepDueNanos = nowNanos + SWEEP_INTERVAL_NANOS;
+            sweep = walkers.ofEntries.walk(index.entryMap, isUrgent ? Pace.URGENT : Pace.BACKGROUND, 0, new Sweep());
+        }
+    }
+
+    private int hashOfClearings() {
+        int hash = 0;
+        for (int partition = 0; partition < records.partitions(); partition++) {
+            hash = 31 * hash + Objects.hashCode(records.clearedUntil(index.map, partition));
+        }
+        return hash;
+    }
+
+    private final class Build implements Sweeper.Visitor {
+        private final int ofAttempt;
+        private List<Key> batch = new ArrayList<>();
+        private long batchBytes;
+
+        Build(int ofAttempt) {
+            this.ofAttempt = ofAttempt;
+        }
+
+        @Override
+        public void visit(CellCursor cursor) {
+            for (Key entry : index.countedEntriesOf(cursor.key(), cursor.cell()).keys()) {
+                batch.add(entry);
+                batchBytes += entry.length() + IndexDefinition.ENTRY_OVERHEAD_BYTES;
+            }
+        }
+
+        @Override
+        public boolean isFull() {
+            return batchBytes >= BATCH_BYTES_MAX;
+        }
+
+        @Override
+        public long onStepEnd() {
+            List<Key> entries = batch;
+            batch = new ArrayList<>();
+            batchBytes = 0;
+            return index.add(entries) ? 0 : THROTTLED_PAUSE_NANOS;
+        }
+
+        @Override
+        public void onEnd() {
+            synchronized (IndexUpkeep.this) {
+                if (attempt == ofAttempt) {
+                    isBuilt = true;
+                    build = null;
+                }
+            }
+            walkers.onBuilt.run();
+        }
+    }
+
+    private final class Sweep implements Sweeper.Visitor {
+        /** The size of a record is not known before it is read, so steps are short. */
+        private static final int STEP_ENTRIES = 512;
+
+        private long kept;
+        private long checked;
+
+        @Override
+        public void visit(CellCursor cursor) {
+            if (cursor.isLive(0)) {
+                checked++;
+                kept += index.clean(cursor.key()) ? 1 : 0;
+            }
+        }
+
+        @Override
+        public boolean isFull() {
+            return checked >= STEP_ENTRIES;
+        }
+
+        @Override
+        public long onStepEnd() {
+            checked = 0;
+            return 0;
+        }
+
+        @Override
+        public void onEnd() {
+            synchronized (IndexUpkeep.this) {
+                entriesAfterSweep = kept;
+                sweep = null;
+            }
+        }
+    }
+}

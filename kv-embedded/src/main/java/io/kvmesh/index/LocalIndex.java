@@ -1,0 +1,203 @@
+package io.kvmesh.index;
+
+import io.kvmesh.api.KvException;
+import io.kvmesh.index.IndexDefinition.Entries;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.KeySpan;
+import io.kvmesh.model.MapId;
+import io.kvmesh.replica.PageMessages;
+import io.kvmesh.replica.PageMessages.KeyedCell;
+import io.kvmesh.replica.ScanPage;
+import io.kvmesh.replica.ScanRequest;
+import io.kvmesh.ring.Partitioner;
+import io.kvmesh.storage.MapRules;
+import io.kvmesh.storage.SkippingCursor;
+import io.kvmesh.storage.StorageEngine;
+import io.kvmesh.storage.StoreRule;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.atomic.LongAdder;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The entries of one index for the records of this member. Safe for any thread. There may be too many entries, but
+ * never too few:
+ *
+ * <ol>
+ *   <li>A write adds its new entries before its record is stored, and removes the old ones only after the record has
+ *       become the newest. Expiry plays no part, since clocks can go back.
+ *   <li>A query checks each entry against its record.
+ *   <li>A stale entry is removed under the lock of its key, because a write may be about to store its record.
+ * </ol>
+ */
+final class LocalIndex implements StoreRule {
+    private static final Logger LOG = LoggerFactory.getLogger(LocalIndex.class);
+
+    /** Reading a record costs as much as passing so many entries. */
+    private static final int RECORD_COST = 4;
+
+    private static final int RECORD_BYTES_PER_COST = 128;
+    private static final byte[] NO_VALUE = {};
+
+    final MapId map;
+    final IndexDefinition definition;
+    final long number;
+
+    /** The map of the {@link EntryStore}. */
+    final MapId entryMap;
+
+    /** Values that were stored or met by a build, and could not be indexed completely. */
+    final LongAdder skippedValues = new LongAdder();
+
+    /** Entries of values with an expiry. They become stale without a write. */
+    final LongAdder expiringEntries = new LongAdder();
+
+    private final StorageEngine records;
+    private final EntryStore entries;
+    private final MapRules rules;
+    private final Partitioner partitioner;
+    private volatile boolean ended;
+
+    LocalIndex(StorageEngine records, EntryStore entries, MapId map, IndexDefinition definition, long number) {
+        this.records = records;
+        this.entries = entries;
+        this.map = map;
+        this.definition = definition;
+        this.number = number;
+        this.entryMap = EntryStore.mapOf(number);
+        this.rules = records.rules(map);
+        this.partitioner = new Partitioner(records.partitions());
+    }
+
+    /** From now on each write of the map keeps its entries. */
+    void start() {
+        rules.add(this);
+    }
+
+    /** Stops following the writes, and deletes the entries. */
+    void end() {
+        ended = true;
+        rules.remove(this);
+        entries.engine.droppedMaps().add(entryMap);
+    }
+
+    @Override
+    public boolean needsPresent() {
+        return true;
+    }
+
+    @Override
+    public Cell before(Key key, @Nullable Cell present, Cell cell) {
+        if (cell.isTombstone() || (present != null && present.version().isNewerThan(cell.version()))) {
+            return cell;
+        }
+        List<Key> added = countedEntriesOf(key, cell).without(entriesOf(key, present));
+        try {
+            add(added);
+        } catch (KvException e) {
+            // A write that is under way may find the entries of a dropped index gone.
+            if (!ended) {
+                throw e;
+            }
+        }
+        if (cell.expiryMicros() != Cell.NEVER) {
+            expiringEntries.add(added.size());
+        }
+        return cell;
+    }
+
+    @Override
+    public void after(Key key, @Nullable Cell present, Cell stored, boolean isCopy) {
+        if (present != null && !present.isTombstone()) {
+            remove(entriesOf(key, present).without(entriesOf(key, stored)));
+        }
+    }
+
+    /** See {@link EntryStore#add}. Needs no lock, since an entry too many does no harm. */
+    boolean add(List<Key> added) {
+        return entries.add(entryMap, added);
+    }
+
+    private void remove(List<Key> stale) {
+        try {
+            entries.remove(entryMap, stale);
+        } catch (KvException e) {
+            LOG.debug("Stale entries of index '{}' stay until a query or a sweep meets them", definition, e);
+        }
+    }
+
+    /** The entries of a cell that is new to this index. */
+    Entries countedEntriesOf(Key key, Cell cell) {
+        Entries found = entriesOf(key, cell);
+        if (!found.isComplete()) {
+            skippedValues.increment();
+        }
+        return found;
+    }
+
+    private Entries entriesOf(Key key, @Nullable Cell cell) {
+        return cell == null || cell.isTombstone() ? Entries.NONE : definition.entriesOf(key, cell.value());
+    }
+
+    /** Reads a page, which ends early when it has passed many entries that give no result. Reads the disk. */
+    ScanPage read(IndexRequest request) {
+        List<KeyedCell> found = new ArrayList<>();
+        long bytes = 0;
+        long cost = 0;
+        KeySpan range = request.range().and(KeySpan.ofPartitions(0, 0));
+        try (SkippingCursor cursor = entries.engine.scanLive(entryMap, range, request.order(), 0)) {
+            while (cursor.next()) {
+                if (found.size() == request.recordsMax()
+                        || bytes >= request.bytesMax()
+                        || cost >= ScanRequest.DEAD_COST_MAX) {
+                    return new ScanPage(found, found.size(), 0, cursor.key());
+                }
+                cost++;
+                Key entry = cursor.isLive() ? cursor.key() : null;
+                Key key = entry == null ? null : recordOf(entry);
+                if (entry == null || key == null || !request.partitions().get(key.partition())) {
+                    continue;
+                }
+                Cell cell = checkedRecord(entry, key);
+                cost += RECORD_COST + (cell == null ? 0 : cell.value().length / RECORD_BYTES_PER_COST);
+                if (cell != null && cell.isLive(request.nowMicros())) {
+                    records.unsynced().sync(map, key);
+                    KeyedCell result = new KeyedCell(
+                            Key.of(key.partition(), entry.userKey()),
+                            request.withValues().get(key.partition()) ? cell : Cell.of(NO_VALUE, cell.version()));
+                    found.add(result);
+                    bytes += PageMessages.recordBytes(result);
+                }
+            }
+        }
+        return new ScanPage(found, found.size(), 0, null);
+    }
+
+    /** Removes an entry if it is stale, and returns whether it stays. Reads the disk. */
+    boolean clean(Key entry) {
+        return checkedRecord(entry, recordOf(entry)) != null;
+    }
+
+    private Key recordOf(Key entry) {
+        return partitioner.key(definition.userKeyOf(entry));
+    }
+
+    /** The record if it has this entry, even if it has expired. Otherwise null, and the entry is removed. */
+    private @Nullable Cell checkedRecord(Key entry, Key key) {
+        Cell cell = records.read(map, key);
+        if (entriesOf(key, cell).contains(entry)) {
+            return cell;
+        }
+        return rules.<@Nullable Cell>underKeyLock(key, () -> {
+            Cell locked = records.read(map, key);
+            if (entriesOf(key, locked).contains(entry)) {
+                return locked;
+            }
+            remove(List.of(entry));
+            return null;
+        });
+    }
+}

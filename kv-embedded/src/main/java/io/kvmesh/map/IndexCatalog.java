@@ -1,0 +1,336 @@
+package io.kvmesh.map;
+
+import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.api.Field;
+import io.kvmesh.api.KvException;
+import io.kvmesh.api.StoreClosedException;
+import io.kvmesh.codec.Codecs;
+import io.kvmesh.coordinator.Coordinator;
+import io.kvmesh.coordinator.IndexClient;
+import io.kvmesh.coordinator.IndexClient.Target;
+import io.kvmesh.index.IndexDefinition;
+import io.kvmesh.index.LocalIndexes;
+import io.kvmesh.metrics.MetricList;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.MapId;
+import io.kvmesh.runtime.Job;
+import io.kvmesh.runtime.Lane;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentSkipListSet;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Predicate;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Which indexes the maps have, as {@link MapOptions} says, and this member's {@link LocalIndexes} follow. Safe for any
+ * thread.
+ *
+ * <p>A member reads the options of a map when an application asks for an index, when a request names an index that the
+ * member does not know, and every few seconds. It does none of that before the first index of the mesh is created.
+ */
+public final class IndexCatalog {
+    static final int INDEXES_PER_MAP_MAX = 16;
+
+    private static final Logger LOG = LoggerFactory.getLogger(IndexCatalog.class);
+    private static final long RESTART_NANOS = TimeUnit.SECONDS.toNanos(1);
+
+    /** No index has this number, so a request for it makes a member read the options. */
+    private static final long NO_INDEX = 0;
+
+    private final Supplier<DistributedKvMap<String, byte[]>> opener;
+    private final Predicate<MapDescriptor> isOfUsers;
+    private final Codecs codecs;
+    private final LocalIndexes local;
+    private final IndexClient client;
+    private final IndexClient clientOfAtomic;
+
+    private final AtomicReference<@Nullable Job> job = new AtomicReference<>();
+    private final AtomicBoolean isAllDue = new AtomicBoolean();
+    private final Set<MapId> due = new ConcurrentSkipListSet<>();
+
+    /** The stored names of dropped maps whose options are to be deleted. */
+    private final Set<String> obsolete = new ConcurrentSkipListSet<>();
+
+    /** Numbers the reads of options as they begin, so that a slow one does not undo a later one. */
+    private final AtomicLong reads = new AtomicLong();
+
+    /** The last read that counted for each map. Guarded by this object's monitor. */
+    private final Map<MapId, Long> applied = new TreeMap<>();
+
+    private volatile @Nullable DistributedKvMap<String, byte[]> options;
+    private volatile boolean hasReadAll;
+
+    /** @param opener creates {@link MapOptions#MAP} on this member and opens it, which may need the disk */
+    public IndexCatalog(
+            Supplier<DistributedKvMap<String, byte[]>> opener,
+            Predicate<MapDescriptor> isOfUsers,
+            Codecs codecs,
+            Coordinator coordinator,
+            LocalIndexes local) {
+        this.opener = opener;
+        this.isOfUsers = isOfUsers;
+        this.codecs = codecs;
+        this.local = local;
+        this.client = new IndexClient(coordinator, local);
+        this.clientOfAtomic = new IndexClient(coordinator.certain(), local);
+    }
+
+    /** Takes up the indexes of the last run. To be called before the store takes its first write. */
+    public void open() {
+        local.whenUnknown(map -> {
+            due.add(map);
+            job().runSoon();
+        });
+        local.open();
+    }
+
+    /** Opens the index of some fields, and creates it if there is none. */
+    OpenIndex open(MapState<?, ?> state, Levels levels, List<Field<?, ?>> fields) {
+        state.requireOpen();
+        state.requireWritable();
+        IndexDefinition definition = create(state.descriptor(), definitionOf(state, fields));
+        return view(
+                state.descriptor(), definition, levels.read(), state.agreement().atomic(), state::requireOpen);
+    }
+
+    IndexDefinition definitionOf(MapState<?, ?> state, List<Field<?, ?>> fields) {
+        return new IndexDefinition(fields.stream()
+                .map(field -> codecs.pathOf(state.spec().genericValueType(), field))
+                .toList());
+    }
+
+    /** @param requireOpen throws if the map or the store has ended */
+    OpenIndex view(
+            MapDescriptor map,
+            IndexDefinition definition,
+            ConsistencyLevel level,
+            boolean isAtomic,
+            Runnable requireOpen) {
+        return new OpenIndex(this, client(isAtomic), new Target(map, definition, level), isAtomic, requireOpen);
+    }
+
+    IndexClient client(boolean isAtomic) {
+        return isAtomic ? clientOfAtomic : client;
+    }
+
+    /** Returns the index that serves a definition, which is added for all members if there is none. */
+    IndexDefinition create(MapDescriptor map, IndexDefinition asked) {
+        IndexDefinition found = serving(definitions(map), asked);
+        while (found == null) {
+            client.requireNoOlderMember();
+            options().compute(map.name(), (name, bytes) -> added(map, MapOptions.of(bytes), asked));
+            // Null if another caller has dropped it at once.
+            found = serving(read(map), asked);
+            client.tellAll(map, NO_INDEX);
+        }
+        return found;
+    }
+
+    private static byte @Nullable [] added(MapDescriptor map, MapOptions present, IndexDefinition asked) {
+        List<IndexDefinition> indexes = new ArrayList<>(present.indexes());
+        if (serving(indexes, asked) == null) {
+            if (indexes.size() >= INDEXES_PER_MAP_MAX) {
+                throw new IllegalArgumentException("map '" + map.givenName() + "' has " + INDEXES_PER_MAP_MAX
+                        + " indexes, which is the limit; drop one of " + indexes);
+            }
+            indexes.add(asked);
+        }
+        return present.withIndexes(indexes).bytes();
+    }
+
+    private static @Nullable IndexDefinition serving(List<IndexDefinition> indexes, IndexDefinition asked) {
+        return indexes.stream().filter(each -> each.serves(asked)).findFirst().orElse(null);
+    }
+
+    /** Removes some indexes of a map from all members, and returns whether there were any. */
+    boolean drop(MapDescriptor map, Predicate<IndexDefinition> isDropped) {
+        if (definitions(map).stream().noneMatch(isDropped)) {
+            return false;
+        }
+        options().compute(map.name(), (name, bytes) -> {
+            MapOptions present = MapOptions.of(bytes);
+            return present.withIndexes(present.indexes().stream()
+                            .filter(isDropped.negate())
+                            .toList())
+                    .bytes();
+        });
+        read(map);
+        client.tellAll(map, NO_INDEX);
+        return true;
+    }
+
+    /** The indexes of a map, for a caller that only looks. It does not bring the options map into being. */
+    List<IndexDefinition> list(MapDescriptor map) {
+        return local.isStored(MapOptions.MAP.id()) ? definitions(map) : List.of();
+    }
+
+    /** The indexes of a map; if no majority answers, those that this member knows. */
+    List<IndexDefinition> definitions(MapDescriptor map) {
+        if (!local.isStored(MapOptions.MAP.id())) {
+            // The first read makes its replicas store the options map.
+            client.requireNoOlderMember();
+        }
+        try {
+            return read(map);
+        } catch (StoreClosedException e) {
+            throw e;
+        } catch (KvException e) {
+            List<IndexDefinition> known = local.definitions(map.id());
+            if (known.isEmpty()) {
+                throw e;
+            }
+            LOG.debug("The indexes of map '{}' are those that this member knows", map.givenName(), e);
+            return known;
+        }
+    }
+
+    /** The indexes of a map as this member has read them last. */
+    List<IndexDefinition> known(MapDescriptor map) {
+        return local.definitions(map.id());
+    }
+
+    void requireStored(MapDescriptor map) {
+        if (!local.isStored(map.id())) {
+            throw new IllegalStateException("map '" + map.givenName() + "' was dropped; open it again");
+        }
+    }
+
+    /** Whether an index exists. Asks other members only if this one does not know it. */
+    boolean exists(Target index) {
+        return local.definitions(index.map().id()).contains(index.definition())
+                || read(index.map()).contains(index.definition());
+    }
+
+    private List<IndexDefinition> read(MapDescriptor map) {
+        long read = reads.incrementAndGet();
+        return apply(map, read, options().get(map.name()));
+    }
+
+    private synchronized List<IndexDefinition> apply(MapDescriptor map, long read, byte @Nullable [] bytes) {
+        List<IndexDefinition> indexes = MapOptions.of(bytes).indexes();
+        if (read > applied.getOrDefault(map.id(), 0L)) {
+            applied.put(map.id(), read);
+            local.define(map, indexes);
+        }
+        return indexes;
+    }
+
+    private DistributedKvMap<String, byte[]> options() {
+        DistributedKvMap<String, byte[]> known = options;
+        if (known == null) {
+            known = opener.get();
+            options = known;
+        }
+        return known;
+    }
+
+    /** Reads the options of all stored maps soon, if there are any. Does not wait. */
+    public void refresh() {
+        if (local.isStored(MapOptions.MAP.id())) {
+            isAllDue.set(true);
+            job().runSoon();
+        }
+    }
+
+    /** Ends the indexes of a dropped map. Takes no lock that a caller of the engine holds. */
+    public void onDropped(MapDescriptor map) {
+        if (!local.definitions(map.id()).isEmpty()) {
+            obsolete.add(map.name());
+            job().runSoon();
+        }
+        local.onDropped(map);
+    }
+
+    private Job job() {
+        if (job.get() == null) {
+            job.compareAndSet(
+                    null, local.scheduler().job(Lane.JOB, "learning of indexes", RESTART_NANOS, this::readDue));
+        }
+        return Objects.requireNonNull(job.get());
+    }
+
+    private long readDue() {
+        try {
+            for (String name : List.copyOf(obsolete)) {
+                obsolete.remove(name);
+                logFailure(options().async().delete(name));
+            }
+            boolean isRound = isAllDue.getAndSet(false);
+            boolean isAll = isRound || !hasReadAll;
+            List<CompletableFuture<?>> begun = new ArrayList<>();
+            for (MapDescriptor map : local.storedMaps()) {
+                if ((due.remove(map.id()) || isAll) && isOfUsers.test(map)) {
+                    long read = reads.incrementAndGet();
+                    begun.add(options().async().get(map.name()).thenAccept(bytes -> apply(map, read, bytes)));
+                }
+            }
+            logFailure(CompletableFuture.allOf(begun.toArray(new CompletableFuture<?>[0]))
+                    .thenRun(() -> hasReadAll = hasReadAll || isAll));
+            if (isRound) {
+                remindOneMember();
+            }
+        } catch (StoreClosedException e) {
+            LOG.debug("The options of maps are not read any more", e);
+        }
+        return Job.WHEN_ASKED;
+    }
+
+    /** A member that was away when the first index was created may not know that there are options to read. */
+    private void remindOneMember() {
+        for (MapDescriptor map : local.storedMaps()) {
+            List<IndexDefinition> indexes = local.definitions(map.id());
+            if (!indexes.isEmpty()) {
+                client.tellNext(map, indexes.get(0).idIn(map.id()));
+                return;
+            }
+        }
+    }
+
+    private static void logFailure(CompletableFuture<?> call) {
+        call.exceptionally(failure -> {
+            LOG.debug("A call of the options map has failed; the options are read again later", failure);
+            return null;
+        });
+    }
+
+    /** See {@link LocalIndexes#close}. */
+    public void close() {
+        local.close();
+    }
+
+    /** False while this member may lack an index of which it has not heard yet. */
+    public boolean isCurrent() {
+        return hasReadAll || !local.isStored(MapOptions.MAP.id());
+    }
+
+    /** See {@link LocalIndexes#problems}. */
+    public List<String> problems() {
+        return local.problems();
+    }
+
+    public void report(MetricList to) {
+        LocalIndexes.Stats stats = local.stats();
+        to.gauge("indexes", "Secondary indexes on this member.")
+                .add(stats.indexes() - stats.building(), "state", "ready")
+                .add(stats.building(), "state", "building");
+        to.gauge("index_bytes", "Size of the files of the indexes.").add((double) stats.diskBytes());
+        to.counter("index_skipped_values_total", "Values that an index could not read, and does not find.")
+                .add((double) stats.skippedValues());
+        to.counter("index_pages_total", "Pages of index queries that this member has coordinated.")
+                .add((double) (client.pages() + clientOfAtomic.pages()));
+        to.counter("index_rereads_total", "Results of index queries on which replicas differed.")
+                .add((double) (client.rereads() + clientOfAtomic.rereads()));
+    }
+}

@@ -1,0 +1,342 @@
+package io.kvmesh.map;
+
+import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.api.Field;
+import io.kvmesh.api.KeyRange;
+import io.kvmesh.codec.FieldPath;
+import io.kvmesh.codec.KeyText;
+import io.kvmesh.codec.PlainValues;
+import io.kvmesh.codec.TermType;
+import io.kvmesh.codec.UntypedValues;
+import io.kvmesh.coordinator.IndexScan;
+import io.kvmesh.index.IndexDefinition;
+import io.kvmesh.index.IndexRequest;
+import io.kvmesh.map.PlainMap.Entry;
+import io.kvmesh.map.PlainMap.Stored;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.KeyOrder;
+import io.kvmesh.model.KeySpan;
+import io.kvmesh.model.MapDescriptor;
+import java.time.Duration;
+import java.time.temporal.ChronoUnit;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Iterator;
+import java.util.List;
+import java.util.Map;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.function.LongConsumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The indexes of one map for tools, with terms and results as {@linkplain PlainValues plain data}. Immutable, safe for
+ * any thread. It also works on a member that lacks the application's classes.
+ *
+ * <p>An index is named by its path, as {@link Field#named} takes it, or by two paths with a comma between them: {@code
+ * city}, {@code address.zip}, {@code city,age}, {@code @value}. A path may be followed by a colon and the name of a
+ * {@link TermType}: {@code age:long}. Bad input is refused with an {@link IllegalArgumentException}.
+ */
+public final class PlainIndexes {
+    /** What a part of a value takes of the heap as plain data, beyond its stored bytes. */
+    private static final int PART_BYTES = 128;
+
+    private final IndexCatalog catalog;
+    private final PlainValues values;
+    private final MapDescriptor map;
+    private final boolean isAtomic;
+    private final ConsistencyLevel level;
+
+    /** Null if this member lacks the map's classes. */
+    private final @Nullable PlainMap<?, ?> typed;
+
+    /**
+     * One index, and how far the members are with it.
+     *
+     * @param types of the terms of each field
+     * @param builtPercent by living member; 0 also for one that does not reply
+     * @param skippedValues the most values that one member could not index since it started
+     */
+    public record Info(String name, List<String> types, SortedMap<String, Integer> builtPercent, long skippedValues) {
+        public boolean isReady() {
+            return builtPercent.values().stream().allMatch(percent -> percent == 100);
+        }
+    }
+
+    /**
+     * Which results a query has. What is null sets no bound. A term is a text, or a plain number or boolean.
+     *
+     * @param at the term of the first field, for an index of two
+     * @param to the first term behind the range
+     * @param cursor of the result behind which the query goes on
+     */
+    public record Query(
+            String index,
+            @Nullable Object at,
+            @Nullable Object equalTo,
+            @Nullable String prefix,
+            @Nullable Object from,
+            @Nullable Object to,
+            boolean reversed,
+            @Nullable String cursor) {
+        /** Refuses bounds that contradict each other. */
+        public Query {
+            boolean isRange = from != null || to != null;
+            if ((equalTo != null && (prefix != null || isRange)) || (prefix != null && isRange)) {
+                throw new IllegalArgumentException("a query has one of equals, prefix, and from with to");
+            }
+        }
+
+        public Query after(String newCursor) {
+            return new Query(index, at, equalTo, prefix, from, to, reversed, newCursor);
+        }
+    }
+
+    /** One result, which {@link #entryOf} decodes. Immutable. */
+    public static final class Hit {
+        private final OpenIndex index;
+        private final Key entry;
+        private final Stored stored;
+
+        private Hit(OpenIndex index, Key entry, Stored stored) {
+            this.index = index;
+            this.entry = entry;
+            this.stored = stored;
+        }
+
+        public Stored stored() {
+            return stored;
+        }
+
+        /** The cursor of the results behind this one. */
+        public String cursor() {
+            return index.tokenOf(entry);
+        }
+    }
+
+    /** @param typed null if this member lacks the map's classes */
+    public PlainIndexes(
+            IndexCatalog catalog,
+            PlainValues values,
+            MapDescriptor map,
+            boolean isAtomic,
+            ConsistencyLevel level,
+            @Nullable PlainMap<?, ?> typed) {
+        if (map.hasSiblings()) {
+            throw new IllegalArgumentException("map '" + map.givenName() + "' has siblings, and so has no indexes");
+        }
+        this.catalog = catalog;
+        this.values = values;
+        this.map = map;
+        this.isAtomic = isAtomic;
+        this.level = level;
+        this.typed = typed;
+    }
+
+    /** The indexes of a map whose classes this member has, at the level of that view. */
+    public static PlainIndexes of(PlainMap<?, ?> typed, PlainValues values) {
+        MapState<?, ?> state = typed.state();
+        return new PlainIndexes(
+                state.indexes(),
+                values,
+                state.descriptor(),
+                state.agreement().atomic(),
+                typed.levels().read(),
+                typed);
+    }
+
+    public PlainIndexes readingAt(ConsistencyLevel newLevel) {
+        return new PlainIndexes(catalog, values, map, isAtomic, newLevel, typed);
+    }
+
+    /** The oldest index first. Asks all living members. */
+    public List<Info> list() {
+        return catalog.list(map).stream().map(this::infoOf).toList();
+    }
+
+    /** The names of the indexes, the oldest first. Unlike {@link #list} it asks for no progress. */
+    public List<String> names() {
+        return catalog.list(map).stream().map(IndexDefinition::name).toList();
+    }
+
+    private Info infoOf(IndexDefinition index) {
+        SortedMap<String, Integer> built = new TreeMap<>();
+        long skipped = 0;
+        for (Map.Entry<?, IndexRequest.Reply> reply :
+                catalog.client(isAtomic).status(map, index.idIn(map.id())).entrySet()) {
+            built.put(reply.getKey().toString(), reply.getValue().builtPercent());
+            skipped = Math.max(skipped, reply.getValue().skippedValues());
+        }
+        List<String> types =
+                index.fields().stream().map(field -> field.type().toString()).toList();
+        return new Info(index.name(), types, built, skipped);
+    }
+
+    /**
+     * Creates an index unless there is one of this name, and does not wait for its build. Without the application's
+     * classes the fields are looked for in the first values of the map, and an empty map needs types in the name.
+     */
+    public Info create(String name) {
+        if (typed != null) {
+            typed.requireWritable();
+        }
+        IndexDefinition present = find(catalog.definitions(map), name);
+        return infoOf(catalog.create(map, present != null ? present : definitionOf(fieldsOf(name))));
+    }
+
+    private IndexDefinition definitionOf(List<Field<?, ?>> fields) {
+        if (typed != null) {
+            return catalog.definitionOf(typed.state(), fields);
+        }
+        List<byte[]> samples = catalog.client(isAtomic).sample(map, level);
+        return new IndexDefinition(fields.stream()
+                .map(field -> UntypedValues.pathOf(field, samples))
+                .toList());
+    }
+
+    /** Drops the indexes of this name, and returns whether there were any. */
+    public boolean drop(String name) {
+        List<Field<?, ?>> fields = fieldsOf(name);
+        return catalog.drop(map, index -> isNamed(index, fields));
+    }
+
+    /** See {@link io.kvmesh.api.KvIndex#awaitReady}. */
+    public boolean awaitReady(String name, Duration timeout) {
+        return open(name).awaitReady(timeout);
+    }
+
+    /**
+     * The results of a query, read as they are asked for.
+     *
+     * @param wanted how many the caller will ask for at most
+     */
+    public Iterator<Hit> scan(Query query, long wanted) {
+        OpenIndex index = open(query.index);
+        IndexScan scan = index.scan(spanOf(index, query), orderOf(query), placeOf(index, query), wanted);
+        return new Walk<>(
+                index.requireOpen(),
+                () -> scan == null ? List.of() : scan.nextRecords(),
+                found -> new Hit(index, found.key(), new Stored(index.keyOf(found), found.cell())));
+    }
+
+    public long count(Query query) {
+        OpenIndex index = open(query.index);
+        return index.count(spanOf(index, query), orderOf(query), placeOf(index, query), Long.MAX_VALUE);
+    }
+
+    /**
+     * See {@link PlainMap#entryOf}. Without the application's classes an object has the fields that were stored, and a
+     * key that is a record is the list of its components.
+     */
+    public Entry entryOf(Stored stored, LongConsumer room) {
+        if (typed != null) {
+            return typed.entryOf(stored, room);
+        }
+        Cell cell = stored.cell();
+        Cell.Idle idle = cell.idle();
+        return new Entry(
+                KeyText.toPlain(map.keyCodec(), stored.key().userKey()),
+                UntypedValues.toPlain(cell.value(), part -> room.accept(PART_BYTES)),
+                cell.writtenVersion(),
+                timeUntil(cell.expiryMicros()),
+                idle != null,
+                idle == null ? null : timeUntil(idle.limitMicros()));
+    }
+
+    private @Nullable Duration timeUntil(long wallMicros) {
+        long nowMicros = catalog.client(isAtomic).nowMicros();
+        return wallMicros == Cell.NEVER ? null : Duration.of(Math.max(0, wallMicros - nowMicros), ChronoUnit.MICROS);
+    }
+
+    private OpenIndex open(String name) {
+        IndexDefinition found = find(catalog.known(map), name);
+        if (found == null) {
+            List<IndexDefinition> all = catalog.definitions(map);
+            found = find(all, name);
+            if (found == null) {
+                throw new IllegalArgumentException("map '" + map.givenName() + "' has no index '" + name + "'; "
+                        + (all.isEmpty() ? "create it first" : "create it, or take one of " + all));
+            }
+        }
+        return catalog.view(map, found, level, isAtomic, () -> catalog.requireStored(map));
+    }
+
+    /** The newest index of a name, which is that of the latest version of the application. */
+    private static @Nullable IndexDefinition find(List<IndexDefinition> indexes, String name) {
+        List<Field<?, ?>> fields = fieldsOf(name);
+        return indexes.stream()
+                .filter(index -> isNamed(index, fields))
+                .reduce((older, newer) -> newer)
+                .orElse(null);
+    }
+
+    private static boolean isNamed(IndexDefinition index, List<Field<?, ?>> fields) {
+        boolean isNamed = index.fields().size() == fields.size();
+        for (int i = 0; isNamed && i < fields.size(); i++) {
+            FieldPath path = index.fields().get(i);
+            List<Field.Step> steps = fields.get(i).steps();
+            Class<?> type = steps.get(steps.size() - 1).type();
+            isNamed = path.name().equals(fields.get(i).toString())
+                    && (type == Object.class || type == path.type().type());
+        }
+        return isNamed;
+    }
+
+    private static List<Field<?, ?>> fieldsOf(String name) {
+        List<Field<?, ?>> fields = new ArrayList<>();
+        for (String part : name.split(",", -1)) {
+            int colon = part.indexOf(':');
+            fields.add(
+                    colon < 0
+                            ? Field.named(part, Object.class)
+                            : Field.named(part.substring(0, colon), classNamed(part.substring(colon + 1))));
+        }
+        return fields;
+    }
+
+    private static Class<?> classNamed(String name) {
+        for (TermType type : TermType.values()) {
+            if (type.toString().equals(name)) {
+                return type.type();
+            }
+        }
+        throw new IllegalArgumentException(
+                "the type '" + name + "' of a term must be one of " + Arrays.toString(TermType.values()));
+    }
+
+    private @Nullable KeySpan spanOf(OpenIndex index, Query query) {
+        List<FieldPath> fields = index.target().definition().fields();
+        if ((fields.size() == 2) != (query.at != null)) {
+            throw new IllegalArgumentException(
+                    query.at == null
+                            ? index.target() + " has two fields; give the term of the first one as at"
+                            : index.target() + " has one field; leave out at");
+        }
+        Object first = termOf(fields.get(0), query.at, "at");
+        FieldPath last = fields.get(fields.size() - 1);
+        Object term = termOf(last, query.equalTo, "equals");
+        if (term != null) {
+            return index.equalTo(first, term);
+        }
+        if (query.prefix == null) {
+            return index.in(first, new KeyRange<>(termOf(last, query.from, "from"), termOf(last, query.to, "to")));
+        }
+        if (last.type() != TermType.STRING) {
+            throw new IllegalArgumentException("prefix is for terms that are texts; use from and to");
+        }
+        return index.in(first, KeyRange.prefix(query.prefix));
+    }
+
+    private @Nullable Object termOf(FieldPath field, @Nullable Object plain, String what) {
+        return plain == null ? null : values.fromPlain(plain, field.type().type(), what);
+    }
+
+    private static KeyOrder orderOf(Query query) {
+        return query.reversed ? KeyOrder.DESCENDING : KeyOrder.ASCENDING;
+    }
+
+    private static @Nullable Key placeOf(OpenIndex index, Query query) {
+        return query.cursor == null ? null : index.entryOf(query.cursor);
+    }
+}

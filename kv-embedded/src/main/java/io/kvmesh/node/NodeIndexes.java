@@ -1,0 +1,29 @@
+package io.kvmesh.node;
+
+import io.kvmesh.api.KvConfig;
+import io.kvmesh.coordinator.CoordinatorContext;
+import io.kvmesh.index.IndexRead;
+import io.kvmesh.index.LocalIndexes;
+import io.kvmesh.replica.PageService;
+import io.kvmesh.storage.StorageConfig;
+import io.kvmesh.transport.Verb;
+
+/** Puts together the indexes of a member. Stateless. */
+final class NodeIndexes {
+    private NodeIndexes() {}
+
+    /** Creates the indexes without touching the disk, and lets other members query them. */
+    static LocalIndexes create(KvConfig config, Environment environment, CoordinatorContext context) {
+        LocalIndexes indexes = new LocalIndexes(
+                StorageConfig.of(config),
+                context.engine(),
+                environment.files(),
+                environment.clock(),
+                environment.scheduler(),
+                environment.boot(),
+                () -> context.view().get().epoch());
+        new PageService(context.engine(), context.scheduler(), context.replica())
+                .handle(context.messenger(), Verb.SCAN_INDEX, (from, rest) -> IndexRead.readFrom(indexes, from, rest));
+        return indexes;
+    }
+}
