@@ -239,6 +239,11 @@ public final class HintedHandoff {
                 : Optional.of("it has left the ring, and still has " + count + " hints to hand on to a member of it");
     }
 
+    /** This member alone, for a write that can reach no other; none if it keeps no hints. */
+    public StandIns ownStandIn() {
+        return isOn() && !hasLeft() ? StandIns.only(self) : StandIns.NONE;
+    }
+
     /** The members that may stand in for replicas of a partition at this level; none if no hints are kept. */
     public StandIns standIns(ClusterView current, int partition, ConsistencyLevel level) {
         if (!isOn()) {
@@ -306,6 +311,8 @@ public final class HintedHandoff {
             listener.onNotKept("this member keeps no hints");
         } else if (target.equals(self)) {
             listener.onNotKept("a member keeps no hints for itself");
+        } else if (map.hasSiblings()) {
+            keep(Hint.ofSiblings(target, map.id(), key, cell, createdMicros(cell)), listener);
         } else {
             keep(Hint.of(target, map.id(), key, cell, createdMicros(cell), decided), listener);
         }

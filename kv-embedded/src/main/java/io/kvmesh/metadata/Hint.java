@@ -1,9 +1,11 @@
 package io.kvmesh.metadata;
 
+import io.kvmesh.api.CorruptDataException;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.NodeId;
+import io.kvmesh.model.SiblingCells;
 
 /**
  * A write that a replica missed, kept for it by another member. Immutable.
@@ -12,10 +14,27 @@ import io.kvmesh.model.NodeId;
  * @param target the replica that missed it
  * @param createdMicros when the write was made, in wall time: a hint expires by its age
  * @param decided whether a majority of the replicas has the write: then the target takes it whatever it has promised
+ * @param hasSiblings of a hint that is being added: whether its target joins cells, so that a newer version does not
+ *     make an older one useless. It is not stored
  */
-public record Hint(long id, NodeId target, MapId map, Key key, Cell cell, long createdMicros, boolean decided) {
+public record Hint(
+        long id,
+        NodeId target,
+        MapId map,
+        Key key,
+        Cell cell,
+        long createdMicros,
+        boolean decided,
+        boolean hasSiblings) {
+    /** With so many of the latest hints of its key a hint with siblings is compared. */
+    public static final int SIBLINGS_COMPARED_MAX = 8;
+
     /** The identity of a hint that is in no store yet. */
     public static final long NO_ID = 0;
+
+    public Hint(long id, NodeId target, MapId map, Key key, Cell cell, long createdMicros, boolean decided) {
+        this(id, target, map, key, cell, createdMicros, decided, false);
+    }
 
     /** The hint of a write that a majority has. */
     public Hint(long id, NodeId target, MapId map, Key key, Cell cell, long createdMicros) {
@@ -28,6 +47,21 @@ public record Hint(long id, NodeId target, MapId map, Key key, Cell cell, long c
     /** A hint that is in no store yet. */
     public static Hint of(NodeId target, MapId map, Key key, Cell cell, long createdMicros, boolean decided) {
         return new Hint(NO_ID, target, map, key, cell, createdMicros, decided);
+    }
+
+    /** A hint of a map with siblings that is in no store yet. */
+    public static Hint ofSiblings(NodeId target, MapId map, Key key, Cell cell, long createdMicros) {
+        return new Hint(NO_ID, target, map, key, cell, createdMicros, true, true);
+    }
+
+    /** Whether this hint with siblings has all that an earlier hint of its key would bring. */
+    public boolean includes(Hint earlier) {
+        try {
+            return SiblingCells.join(earlier.cell, cell).equals(cell);
+        } catch (CorruptDataException e) {
+            // Both hints stay, and the target reports the one that it cannot read.
+            return false;
+        }
     }
 
     /** What it counts against the bounds of bytes. */

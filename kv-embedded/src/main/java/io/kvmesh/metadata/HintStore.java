@@ -15,7 +15,8 @@ public interface HintStore extends AutoCloseable {
 
     /**
      * Adds hints behind all others, in their order, whatever identity they have. A hint for the same target and key
-     * with an older version, or the same one, is removed: its target would not keep that write.
+     * with an older version, or the same one, is removed: its target would not keep that write. A hint with siblings
+     * removes only those of the latest {@link Hint#SIBLINGS_COMPARED_MAX} that it {@link Hint#includes}.
      *
      * @return what was removed, for each target of which something was
      */

@@ -4,10 +4,12 @@ import io.kvmesh.metadata.Hint;
 import io.kvmesh.metadata.HintStore.Kept;
 import io.kvmesh.metadata.HintStore.Removed;
 import io.kvmesh.model.NodeId;
+import io.kvmesh.model.Version;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.stream.Stream;
 
 /** What a hint store holds, as it lies on a {@link SimDisk}. Confined to the simulation's thread. */
 final class HintRecords {
@@ -35,9 +37,7 @@ final class HintRecords {
     SortedMap<NodeId, Removed> add(List<Hint> added) {
         TreeMap<NodeId, Removed> removed = new TreeMap<>();
         for (Hint hint : added) {
-            Removed older = remove(hints.values().stream()
-                    .filter(other -> isReplacedBy(other, hint))
-                    .toList());
+            Removed older = remove(replacedBy(hint));
             if (older.count() > 0) {
                 removed.merge(hint.target(), older, Removed::plus);
             }
@@ -47,13 +47,20 @@ final class HintRecords {
         return removed;
     }
 
-    private static boolean isReplacedBy(Hint hint, Hint newer) {
-        return hint.target().equals(newer.target())
-                && hint.map().equals(newer.map())
-                && hint.key().equals(newer.key())
-                && (hint.cell().version().equals(newer.cell().version())
-                        || hint.cell().version().timestampMicros()
-                                < newer.cell().version().timestampMicros());
+    private List<Hint> replacedBy(Hint newer) {
+        Stream<Hint> ofKey = hints.descendingMap().values().stream()
+                .filter(hint -> hint.target().equals(newer.target())
+                        && hint.map().equals(newer.map())
+                        && hint.key().equals(newer.key()));
+        if (newer.hasSiblings()) {
+            return ofKey.limit(Hint.SIBLINGS_COMPARED_MAX)
+                    .filter(newer::includes)
+                    .toList();
+        }
+        Version version = newer.cell().version();
+        return ofKey.filter(hint -> hint.cell().version().equals(version)
+                        || hint.cell().version().timestampMicros() < version.timestampMicros())
+                .toList();
     }
 
     List<Hint> page(NodeId target, long afterId, int countMax, long bytesMax) {

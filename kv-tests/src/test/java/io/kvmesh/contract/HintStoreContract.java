@@ -7,10 +7,14 @@ import io.kvmesh.metadata.Hint;
 import io.kvmesh.metadata.HintStore;
 import io.kvmesh.metadata.HintStore.Kept;
 import io.kvmesh.metadata.HintStore.Removed;
+import io.kvmesh.model.Actor;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.MapId;
 import io.kvmesh.model.NodeId;
+import io.kvmesh.model.SiblingChange;
+import io.kvmesh.model.SiblingKind;
+import io.kvmesh.model.SiblingState;
 import io.kvmesh.model.Version;
 import java.util.ArrayList;
 import java.util.List;
@@ -64,6 +68,25 @@ abstract class HintStoreContract {
         reopen();
         assertThat(all(ONE)).containsExactly(hint(ONE, 3), hint(ONE, 1), hint(ONE, 2));
         assertThat(all(TWO)).containsExactly(hint(TWO, 9));
+    }
+
+    @Test
+    void aHintWithSiblingsReplacesOnlyThoseThatItIncludes() {
+        SiblingState none = SiblingState.empty(SiblingKind.COUNTER, 1);
+        SiblingState first = none.apply(SiblingChange.add(1), new Actor(ONE, 1), 10);
+        SiblingState concurrent = none.apply(SiblingChange.add(20), new Actor(TWO, 1), 20);
+        SiblingState second = first.apply(SiblingChange.add(300), new Actor(ONE, 1), 30);
+        long micros = 0;
+
+        for (SiblingState state : List.of(first, concurrent, second)) {
+            micros += 10;
+            Cell cell = Cell.of(state.encode(), new Version(micros, ONE));
+            store().add(List.of(Hint.ofSiblings(LAST, MAP, Key.of(0, new byte[1]), cell, micros)));
+        }
+
+        assertThat(all(LAST))
+                .extracting(hint -> SiblingState.decode(hint.cell().value()))
+                .containsExactly(concurrent, second);
     }
 
     @Test

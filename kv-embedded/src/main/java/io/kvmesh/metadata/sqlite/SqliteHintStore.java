@@ -98,7 +98,7 @@ public final class SqliteHintStore implements HintStore {
                 () -> inTransaction(() -> {
                     TreeMap<NodeId, Removed> removed = new TreeMap<>();
                     for (Hint hint : hints) {
-                        Removed older = deleteOlder(hint);
+                        Removed older = hint.hasSiblings() ? deleteIncluded(hint) : deleteOlder(hint);
                         if (older.count() > 0) {
                             removed.merge(hint.target(), older, Removed::plus);
                         }
@@ -121,6 +121,33 @@ public final class SqliteHintStore implements HintStore {
         deleteOlder.setLong(6, than.cell().writtenVersion().origin().value());
         deleteOlder.setLong(7, version.origin().value());
         return deleted(deleteOlder);
+    }
+
+    private Removed deleteIncluded(Hint in) throws SQLException {
+        PreparedStatement selectLatest = statements.of("SELECT id, map, storage_key, stamp, origin, expiry, value,"
+                + " created, decided, idle_limit, extension FROM hint WHERE target = ? AND map = ? AND storage_key = ?"
+                + " ORDER BY id DESC LIMIT ?");
+        selectLatest.setLong(1, in.target().value());
+        selectLatest.setLong(2, in.map().value());
+        selectLatest.setBytes(3, in.key().bytes());
+        selectLatest.setInt(4, Hint.SIBLINGS_COMPARED_MAX);
+        List<Hint> latest = new ArrayList<>();
+        try (ResultSet rows = selectLatest.executeQuery()) {
+            while (rows.next()) {
+                latest.add(read(in.target(), rows));
+            }
+        }
+        return delete(latest.stream().filter(in::includes).toList());
+    }
+
+    private Removed delete(List<Hint> hints) throws SQLException {
+        Removed removed = Removed.NOTHING;
+        for (Hint hint : hints) {
+            PreparedStatement delete = statements.of("DELETE FROM hint WHERE id = ? RETURNING bytes");
+            delete.setLong(1, hint.id());
+            removed = removed.plus(deleted(delete));
+        }
+        return removed;
     }
 
     /** Runs a statement that returns the bytes of what it deletes. */
@@ -194,17 +221,7 @@ public final class SqliteHintStore implements HintStore {
 
     @Override
     public Removed remove(List<Hint> hints) {
-        Removed all = attempt(
-                "remove hints from",
-                () -> inTransaction(() -> {
-                    Removed removed = Removed.NOTHING;
-                    for (Hint hint : hints) {
-                        PreparedStatement delete = statements.of("DELETE FROM hint WHERE id = ? RETURNING bytes");
-                        delete.setLong(1, hint.id());
-                        removed = removed.plus(deleted(delete));
-                    }
-                    return removed;
-                }));
+        Removed all = attempt("remove hints from", () -> inTransaction(() -> delete(hints)));
         try {
             giveSpaceBack(FREE_PAGES_MAX);
         } catch (SQLException e) {
