@@ -2,6 +2,8 @@ package io.kvmesh;
 
 import io.kvmesh.api.Admin;
 import io.kvmesh.api.BackupInfo;
+import io.kvmesh.api.CounterMap;
+import io.kvmesh.api.FieldMap;
 import io.kvmesh.api.Health;
 import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.KvCounter;
@@ -10,6 +12,8 @@ import io.kvmesh.api.KvMap;
 import io.kvmesh.api.KvRateLimiter;
 import io.kvmesh.api.KvSettings;
 import io.kvmesh.api.MapSpec;
+import io.kvmesh.api.SetMap;
+import io.kvmesh.api.SiblingMap;
 import io.kvmesh.api.SplitKey;
 import io.kvmesh.api.TypeRef;
 import io.kvmesh.http.HttpApi;
@@ -153,6 +157,61 @@ public final class KvStore implements AutoCloseable {
     /** As {@link #map(String, Class, Class)}, with a specification. */
     public <K, V> KvMap<K, V> map(MapSpec<K, V> spec) {
         return node.map(Objects.requireNonNull(spec, "spec"));
+    }
+
+    /**
+     * Opens or creates a map that keeps concurrent writes as siblings, and serves on both sides of a network partition.
+     * Once one exists, members older than wire protocol 6 can no longer be part of the mesh.
+     *
+     * @throws io.kvmesh.api.MapSpecMismatchException if the map exists as another kind, or with other types
+     * @throws io.kvmesh.api.UnavailableException if the map is new, and a member is not known to support it
+     * @throws IllegalArgumentException if the specification is atomic, or has an idle time or a cache
+     */
+    public <K, V> SiblingMap<K, V> siblingMap(MapSpec<K, V> spec) {
+        return node.siblings().siblingMap(spec);
+    }
+
+    /** As {@link #siblingMap(MapSpec)}, without settings. */
+    public <K, V> SiblingMap<K, V> siblingMap(String name, Class<K> keyType, Class<V> valueType) {
+        return siblingMap(MapSpec.of(name, keyType, valueType));
+    }
+
+    /** Opens or creates a map of counters that merge by themselves. Fails as {@link #siblingMap(MapSpec)} does. */
+    public <K> CounterMap<K> counterMap(MapSpec<K, Long> spec) {
+        return node.siblings().counterMap(spec);
+    }
+
+    /** As {@link #counterMap(MapSpec)}, without settings. */
+    public <K> CounterMap<K> counterMap(String name, Class<K> keyType) {
+        return counterMap(MapSpec.of(name, keyType, Long.class));
+    }
+
+    /**
+     * Opens or creates a map of sets that merge by themselves. Fails as {@link #siblingMap(MapSpec)} does.
+     *
+     * @param spec its value type is that of the elements
+     */
+    public <K, E> SetMap<K, E> setMap(MapSpec<K, E> spec) {
+        return node.siblings().setMap(spec);
+    }
+
+    /** As {@link #setMap(MapSpec)}, without settings. */
+    public <K, E> SetMap<K, E> setMap(String name, Class<K> keyType, Class<E> elementType) {
+        return setMap(MapSpec.of(name, keyType, elementType));
+    }
+
+    /**
+     * Opens or creates a map of records whose fields merge by themselves. Fails as {@link #siblingMap(MapSpec)} does.
+     *
+     * @param spec its value type is that of one field's value
+     */
+    public <K, F, V> FieldMap<K, F, V> fieldMap(MapSpec<K, V> spec, Class<F> fieldType) {
+        return node.siblings().fieldMap(spec, fieldType);
+    }
+
+    /** As {@link #fieldMap(MapSpec, Class)}, without settings. */
+    public <K, F, V> FieldMap<K, F, V> fieldMap(String name, Class<K> keyType, Class<F> fieldType, Class<V> valueType) {
+        return fieldMap(MapSpec.of(name, keyType, valueType), fieldType);
     }
 
     /**

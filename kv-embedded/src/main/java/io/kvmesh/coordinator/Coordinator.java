@@ -227,6 +227,10 @@ public final class Coordinator implements Settler {
         return operation;
     }
 
+    void noteLooseWrite() {
+        wroteLoosely = true;
+    }
+
     /** Whether any write has asked less than a majority, so that only this member may have it. */
     public boolean hasWrittenLoosely() {
         return wroteLoosely;

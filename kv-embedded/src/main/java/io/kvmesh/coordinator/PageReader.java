@@ -203,6 +203,9 @@ final class PageReader {
     }
 
     private @Nullable Cell read(Key key) {
+        if (map.hasSiblings()) {
+            return SiblingCoordinator.readDoubtful(context, map, key, level);
+        }
         ReadOperation operation = new ReadOperation(context, map, key, level, deadlineFromNow());
         operation.start(true);
         return operation.await();

@@ -15,6 +15,7 @@ import io.kvmesh.api.StoreException;
 import io.kvmesh.api.StreamInfo;
 import io.kvmesh.http.Tasks.Task;
 import io.kvmesh.map.PlainMap;
+import io.kvmesh.map.PlainSiblingMap;
 import io.kvmesh.metrics.MetricList;
 import io.kvmesh.node.MeshFigures;
 import io.kvmesh.node.Node;
@@ -148,9 +149,11 @@ final class AdminRoutes {
     private List<Object> hotKeys() {
         List<Object> keys = new ArrayList<>();
         for (HotKey hot : admin.hotKeys()) {
-            PlainMap<?, ?> map = node.plainMap(hot.map());
-            if (map != null) {
-                keys.add(Json.object("map", hot.map(), "key", map.plainKey(hot.key()), "calls", hot.calls()));
+            PlainSiblingMap<?, ?, ?> siblings = node.siblings().plain(hot.map());
+            PlainMap<?, ?> map = siblings == null ? node.plainMap(hot.map()) : null;
+            Object key = siblings != null ? siblings.plainKey(hot.key()) : map != null ? map.plainKey(hot.key()) : null;
+            if (key != null) {
+                keys.add(Json.object("map", hot.map(), "key", key, "calls", hot.calls()));
             }
         }
         return keys;

@@ -13,6 +13,7 @@ import io.kvmesh.coordinator.Step;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.MapId;
+import io.kvmesh.model.SiblingType;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.Map;
@@ -254,6 +255,7 @@ public final class MapAgreements {
                     first.idleMicros,
                     first.atomic);
         }
+        requireKind(spec.name(), present.valueCodec, values.name());
         if (!present.keyCodec.equals(keyCodec) || !values.names().contains(present.valueCodec)) {
             throw new MapSpecMismatchException("map '" + spec.name() + "' has keys of " + present.keyCodec
                     + " and values of " + present.valueCodec + ", and cannot be opened with " + first.keyCodec + " and "
@@ -265,6 +267,40 @@ public final class MapAgreements {
                     + ", and cannot be opened with " + first.valueType + ": use its types or another name, or drop it");
         }
         return present.withValueType(valueType).with(spec);
+    }
+
+    /**
+     * Throws unless a map is of the kind that is asked for, and has the same types of items if it has siblings.
+     *
+     * @param siblings null if an ordinary map is asked for
+     */
+    public static void requireSameItems(String name, String presentCodec, @Nullable ValueCodec<?> siblings) {
+        requireKind(name, presentCodec, siblings == null ? "" : siblings.name());
+        if (siblings != null && !siblings.names().contains(presentCodec)) {
+            throw new MapSpecMismatchException("map '" + name + "' has values of " + presentCodec
+                    + ", and cannot be opened with " + siblings.name() + ": use its types or another name, or drop it");
+        }
+    }
+
+    private static void requireKind(String name, String presentCodec, String askedCodec) {
+        String opener = openerOf(presentCodec);
+        if (!opener.equals(openerOf(askedCodec))) {
+            throw new MapSpecMismatchException("map '" + name + "' is a " + opener + " and cannot be opened as a "
+                    + openerOf(askedCodec) + ": open it as what it is, use another name, or drop it");
+        }
+    }
+
+    private static String openerOf(String valueCodec) {
+        SiblingType type = SiblingType.parse(valueCodec);
+        if (type == null) {
+            return "KvMap";
+        }
+        return switch (type.kind()) {
+            case SIBLINGS -> "SiblingMap";
+            case COUNTER -> "CounterMap";
+            case SET -> "SetMap";
+            case FIELDS -> "FieldMap";
+        };
     }
 
     /**

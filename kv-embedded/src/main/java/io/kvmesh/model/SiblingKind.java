@@ -31,6 +31,16 @@ public enum SiblingKind {
         return label;
     }
 
+    /** Whether its items are named by an element or a field. */
+    public boolean hasNames() {
+        return this == SET || this == FIELDS;
+    }
+
+    /** Whether its items have values of the application. */
+    public boolean hasValues() {
+        return this == SIBLINGS || this == FIELDS;
+    }
+
     /** Null if no kind has this code. */
     public static @Nullable SiblingKind ofCode(int code) {
         return switch (code) {

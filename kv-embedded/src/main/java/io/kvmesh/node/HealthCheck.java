@@ -166,6 +166,7 @@ final class HealthCheck {
         problems.addAll(warnings);
         addMeshProblems(problems);
         problems.addAll(stalledWatches.get());
+        problems.addAll(SiblingRegistry.problems(engine));
         if (unreadable > 0 || unwritable > 0 || engine.readOnlyReason().isPresent()) {
             return new Health(Health.Status.READ_ONLY, problems);
         }

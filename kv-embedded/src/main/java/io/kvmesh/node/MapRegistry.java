@@ -160,10 +160,20 @@ final class MapRegistry {
         if (system != null) {
             return openReadOnly(system, system.specToRead(spec));
         }
+        return view(spec, openState(spec, null));
+    }
+
+    /** @param siblings null for an ordinary map */
+    <K, V> MapState<K, V> openState(MapSpec<K, V> spec, @Nullable ValueCodec<V> siblings) {
         requireNotOwn(spec.name());
+        MapState<?, ?> open = maps.get(spec.name());
+        if (open != null && !open.isEnded() && !refused.contains(spec.name())) {
+            MapAgreements.requireSameItems(spec.name(), open.descriptor().valueCodec(), siblings);
+        }
         MapState<K, V> state = refused.remove(spec.name()) ? null : known(spec);
         if (state == null || !state.agreement().holdsFor(spec)) {
-            Types<K, V> types = typesOf(spec);
+            Types<K, V> types =
+                    siblings == null ? typesOf(spec) : new Types<>(codecs.keyCodec(spec.keyType()), siblings);
             MapDescriptor stored = engine.map(MapId.ofName(spec.name()));
             boolean waits = coordinator.mayWait();
             Agreement agreement = waits
@@ -174,8 +184,31 @@ final class MapRegistry {
                 agreements.agreeLater(spec, agreement, state::adopt);
             }
         }
+        MapAgreements.requireSameItems(spec.name(), state.descriptor().valueCodec(), siblings);
         choose(state.agreement().descriptor(spec.name()).id(), spec);
-        return view(spec, state);
+        return state;
+    }
+
+    Codecs codecs() {
+        return codecs;
+    }
+
+    /** What a map of users is open as, or else what the members have agreed on; null if there is no such map. */
+    @Nullable
+    MapDescriptor descriptorOf(String name) {
+        MapState<?, ?> open = maps.get(name);
+        if (open != null && !open.isEnded()) {
+            return open.descriptor();
+        }
+        Agreement agreed = isReserved(name) ? null : agreements.find(name, engine.map(MapId.ofName(name)));
+        return agreed == null ? null : agreed.descriptor(name);
+    }
+
+    /** Whether this member stores a map of this name that was not dropped. */
+    boolean isStored(String name) {
+        return engine.maps().stream()
+                .anyMatch(map ->
+                        map.givenName().equals(name) && !engine.droppedMaps().contains(map.id()));
     }
 
     /** Opens a system map for the store itself, which may write it. */
@@ -275,6 +308,7 @@ final class MapRegistry {
         if (agreement == null) {
             return null;
         }
+        MapAgreements.requireSameItems(name, agreement.valueCodec(), null);
         Class<?> keyType = codecs.plain().typeOfCodec(agreement.keyCodec());
         Class<?> valueType = codecs.plain().typeOfCodec(agreement.valueCodec());
         if (keyType == null || valueType == null) {
@@ -299,7 +333,7 @@ final class MapRegistry {
         }
     }
 
-    private Class<?> typeNamed(String name) {
+    Class<?> typeNamed(String name) {
         Class<?> type = codecs.plain().typeNamed(name);
         if (type == null) {
             throw new IllegalArgumentException(

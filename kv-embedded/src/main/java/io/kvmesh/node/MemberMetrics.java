@@ -44,6 +44,7 @@ record MemberMetrics(
         Coordinator coordinator,
         Watches watches,
         IndexCatalog indexes,
+        SiblingRegistry siblings,
         CallMeter.Kinds meters,
         Clock clock) {
     private static final int HOT_KEYS_MAX = 10;
@@ -68,6 +69,7 @@ record MemberMetrics(
         replication(to);
         indexes.report(to);
         watches.report(to);
+        siblings.report(to);
         if (mesh != null) {
             network(to, mesh);
         }

@@ -14,6 +14,7 @@ import io.kvmesh.api.StoreException;
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.coordinator.Coordinator;
 import io.kvmesh.coordinator.CoordinatorContext;
+import io.kvmesh.coordinator.SiblingCoordinator;
 import io.kvmesh.map.Counter;
 import io.kvmesh.map.Locks;
 import io.kvmesh.map.PlainIndexes;
@@ -78,6 +79,7 @@ public final class Node implements AutoCloseable {
     private final Coordinator coordinator;
     private final Watches watches;
     private final MapRegistry maps;
+    private final SiblingRegistry siblings;
     private final Locks locks;
     private final HealthCheck health;
     private final NodeAdmin admin;
@@ -141,6 +143,8 @@ public final class Node implements AutoCloseable {
                 stamps,
                 partitioner,
                 closed::get);
+        siblings = new SiblingRegistry(
+                config, maps, new SiblingCoordinator(coordinator, environment.random()::nextLong), meters, view);
         locks = newLocks(new LockMembers(view, messenger, this::ensureClockCompared));
         health = new HealthCheck(
                 config, engine, environment.scheduler(), mesh, watches::problems, maps.indexes(), closed::get);
@@ -153,7 +157,7 @@ public final class Node implements AutoCloseable {
                 new NodeCopies(environment, engine::copies, () -> knownMembers(config)),
                 this::metrics);
         MemberMetrics measured =
-                new MemberMetrics(admin, view, mesh, coordinator, watches, maps.indexes(), meters, clock);
+                new MemberMetrics(admin, view, mesh, coordinator, watches, maps.indexes(), siblings, meters, clock);
         monitor = config.metrics() ? new Monitor(config, environment, measured, health::onAlerts) : null;
         figures = new MeshFigures(environment, view, mesh == null ? null : mesh.messenger(), this::ownFigures);
     }
@@ -293,6 +297,11 @@ public final class Node implements AutoCloseable {
 
     public <K, V> KvMap<K, V> map(MapSpec<K, V> spec) {
         return maps.open(spec);
+    }
+
+    /** The maps with siblings, for applications and for tools. {@link #plainMap} refuses these. */
+    public SiblingRegistry siblings() {
+        return siblings;
     }
 
     public List<String> mapNames() {

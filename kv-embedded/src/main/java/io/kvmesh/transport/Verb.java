@@ -36,6 +36,9 @@ public enum Verb {
     /** Asks for the turn to update a key, gives it back, or tells who has it. */
     TURN(32),
 
+    /** A write or a cell of a map with siblings. */
+    SIBLING_WRITE(33),
+
     /** Asks a replica for the keys that have changed, or tells them to a watch. */
     CHANGES(34),
     /** Asks for the first entries of a range of an index, or how far the index is built. */

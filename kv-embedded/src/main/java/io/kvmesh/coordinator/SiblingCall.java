@@ -1,0 +1,124 @@
+package io.kvmesh.coordinator;
+
+import io.kvmesh.api.KvException;
+import io.kvmesh.api.ReadTimeoutException;
+import io.kvmesh.api.StoreClosedException;
+import io.kvmesh.api.WriteTimeoutException;
+import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.KeyOfMap;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.RingEpoch;
+import io.kvmesh.replica.KeyRequest;
+import io.kvmesh.replica.PeerCall;
+import io.kvmesh.replica.Refusal;
+import io.kvmesh.replica.ReplicaMessages;
+import io.kvmesh.replica.Responder;
+import io.kvmesh.replica.SiblingMessages;
+import io.kvmesh.replica.WriteKind;
+import io.kvmesh.runtime.Signal;
+import io.kvmesh.transport.Verb;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+
+/**
+ * One call on a key of a map with siblings: what its rounds share. Immutable.
+ *
+ * @param lateNanos from when on a lenient call no longer waits for its quorum
+ */
+record SiblingCall(
+        CoordinatorContext context,
+        MapDescriptor map,
+        Key key,
+        SiblingLevel level,
+        long lateNanos,
+        long deadlineNanos) {
+    private static final long RING_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
+
+    /** A call that begins now. */
+    static SiblingCall of(CoordinatorContext context, MapDescriptor map, Key key, SiblingLevel level) {
+        long nowNanos = context.clock().monotonicNanos();
+        long timeoutNanos = context.operationTimeoutNanos();
+        return new SiblingCall(context, map, key, level, nowNanos + timeoutNanos / 4, nowNanos + timeoutNanos);
+    }
+
+    /** A later step of this call, which has a quarter of the timeout for its quorum, however much is left. */
+    SiblingCall next() {
+        long newLateNanos = nowNanos() + context.operationTimeoutNanos() / 4;
+        return new SiblingCall(context, map, key, level, newLateNanos, Math.max(deadlineNanos, newLateNanos));
+    }
+
+    /** A lenient read of which a write can do without the result. */
+    SiblingCall brief(SiblingLevel readLevel) {
+        long untilNanos = nowNanos() + context.operationTimeoutNanos() / 4;
+        return new SiblingCall(context, map, key, readLevel, untilNanos, untilNanos);
+    }
+
+    long nowNanos() {
+        return context.clock().monotonicNanos();
+    }
+
+    /** Waits for members to learn of a new state of the ring; false if the time until then is too short. */
+    boolean pauseForRing(long untilNanos) {
+        long nextNanos = nowNanos() + RING_PAUSE_NANOS;
+        if (untilNanos - nextNanos <= 0) {
+            return false;
+        }
+        context.blocking().awaitInterrupted(new Signal(), nextNanos);
+        return true;
+    }
+
+    /** Sends a request that begins with the head of this key. The asker is told once of each member. */
+    void ask(
+            List<NodeId> members, RingEpoch epoch, Verb verb, int bytes, Consumer<ByteWriter> body, PeerCall.Asker to) {
+        if (members.isEmpty()) {
+            return;
+        }
+        try {
+            context.newCall(map, deadlineNanos, to).ask(members, verb, ReplicaMessages.headBytes(key) + bytes, out -> {
+                ReplicaMessages.putHead(out, epoch, map, key);
+                body.accept(out);
+            });
+        } catch (KvException e) {
+            members.forEach(member -> to.onNone(member, Refusal.OVERLOADED, String.valueOf(e.getMessage())));
+        }
+    }
+
+    /** Lets other replicas join a cell with their own. */
+    void send(List<NodeId> replicas, RingEpoch epoch, Cell cell, PeerCall.Asker to) {
+        int bytes = SiblingMessages.cellBytes(cell);
+        ask(replicas, epoch, Verb.SIBLING_WRITE, bytes, out -> SiblingMessages.putCell(out, cell), to);
+    }
+
+    /** Lets this member join a cell with its own, as it would a hint. May read the disk. */
+    void storeHere(RingEpoch epoch, Cell cell, Responder responder) {
+        KeyOfMap ofMap = new KeyOfMap(map.id(), key);
+        context.replica()
+                .accept(KeyRequest.bringing(context.self(), epoch, ofMap, WriteKind.DECIDED.accept(cell)), responder);
+    }
+
+    String describe() {
+        return KeyOperation.describe(map, key);
+    }
+
+    ReadTimeoutException readInterrupted(InterruptedException cause) {
+        return new ReadTimeoutException(describe() + " was not read: the calling thread was interrupted", cause);
+    }
+
+    WriteTimeoutException writeInterrupted(InterruptedException cause) {
+        return new WriteTimeoutException(unknown("the calling thread was interrupted"), cause);
+    }
+
+    StoreClosedException writeClosed() {
+        return new StoreClosedException(
+                unknown("the store was closed before enough replicas had answered"), KvException.Outcome.UNKNOWN);
+    }
+
+    String unknown(String reason) {
+        return describe() + " may or may not be written: " + reason
+                + ". An addition to a counter can count twice if it is repeated; other writes may be repeated.";
+    }
+}

@@ -1,0 +1,119 @@
+package io.kvmesh.coordinator;
+
+import io.kvmesh.api.KvException;
+import io.kvmesh.api.StoreClosedException;
+import io.kvmesh.api.WriteTimeoutException;
+import io.kvmesh.codec.ByteReader;
+import io.kvmesh.codec.MalformedBytesException;
+import io.kvmesh.membership.ClusterView;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.replica.Refusal;
+import io.kvmesh.replica.ReplicaMessages;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
+import io.kvmesh.replica.RingFence;
+import io.kvmesh.replica.SiblingMessages;
+import io.kvmesh.replica.SiblingService;
+import io.kvmesh.replica.SiblingWrite;
+import io.kvmesh.transport.Verb;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Asks one replica to give a write its dot and to store it. The result is the replica's cell. If it fails with the
+ * outcome "unknown", no other replica may be asked: the write would take effect twice. Thread-safe.
+ */
+final class SiblingDotRequest extends Operation<Cell> implements FailureLog.Asker, SiblingService.Listener {
+    private final SiblingCall call;
+    private final ClusterView view;
+    private final NodeId replica;
+    private volatile boolean metOtherRing;
+
+    SiblingDotRequest(SiblingCall call, ClusterView view, NodeId replica) {
+        super(call.context(), call.deadlineNanos());
+        this.call = call;
+        this.view = view;
+        this.replica = replica;
+    }
+
+    /** May read the disk. */
+    void start(SiblingWrite write, SiblingService own) {
+        if (replica.equals(context.self())) {
+            own.write(view.epoch(), call.map().id(), call.key(), write, this);
+        } else {
+            int bytes = SiblingMessages.writeBytes(write);
+            call.ask(
+                    List.of(replica),
+                    view.epoch(),
+                    Verb.SIBLING_WRITE,
+                    bytes,
+                    out -> SiblingMessages.putWrite(out, write),
+                    this);
+        }
+    }
+
+    /** Whether the replica has refused because it knows another state of the ring. */
+    boolean metOtherRing() {
+        return metOtherRing;
+    }
+
+    @Override
+    public void onAnswer(NodeId from, ReplyStatus status, ByteReader answer) {
+        switch (status) {
+            case CELL -> onStored(ReplicaMessages.readCell(answer));
+            case FORBIDDEN -> onInvalid(answer.readString());
+            default -> throw new MalformedBytesException("status " + status + " is no reply to a sibling write");
+        }
+    }
+
+    @Override
+    public void onStored(Cell cell) {
+        succeed(cell);
+    }
+
+    @Override
+    public void onInvalid(String reason) {
+        throwToCaller(invalid(call, reason));
+    }
+
+    static IllegalArgumentException invalid(SiblingCall call, String reason) {
+        return new IllegalArgumentException(call.describe() + " was not written: " + reason);
+    }
+
+    @Override
+    public void onNotAdmitted(RingFence.Verdict verdict) {
+        onNone(replica, verdict.refusal(), context.replica().fence().describe(view.epoch()));
+    }
+
+    @Override
+    public void onFailed(KvException reason) {
+        fail(reason);
+    }
+
+    @Override
+    public void onNone(NodeId from, @Nullable Refusal refusal, String reason) {
+        metOtherRing = refusal != null && refusal.isOfRing();
+        FailureLog failures = new FailureLog();
+        failures.add(from, refusal, reason);
+        fail(
+                refusal == Refusal.FAILED
+                        ? new WriteTimeoutException(call.unknown("it was forwarded" + failures.describe(view)))
+                        : failures.nothingDone(call.describe() + " was not written", view));
+    }
+
+    @Override
+    void expire() {
+        fail(new WriteTimeoutException(
+                call.unknown(context.timeIsOver() + FailureLog.describeSilent(view, List.of(replica)))));
+    }
+
+    @Override
+    KvException interrupted(InterruptedException cause) {
+        return call.writeInterrupted(cause);
+    }
+
+    @Override
+    StoreClosedException closed() {
+        return call.writeClosed();
+    }
+}

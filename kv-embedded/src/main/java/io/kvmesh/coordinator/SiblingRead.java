@@ -1,0 +1,284 @@
+package io.kvmesh.coordinator;
+
+import io.kvmesh.api.CorruptDataException;
+import io.kvmesh.api.KvException;
+import io.kvmesh.api.ReadTimeoutException;
+import io.kvmesh.api.StoreClosedException;
+import io.kvmesh.codec.ByteReader;
+import io.kvmesh.codec.MalformedBytesException;
+import io.kvmesh.membership.ClusterView;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.KeyOfMap;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.SiblingCells;
+import io.kvmesh.model.Version;
+import io.kvmesh.protocol.Reply;
+import io.kvmesh.protocol.Request;
+import io.kvmesh.protocol.SiblingTally.Verdict;
+import io.kvmesh.replica.KeyReply;
+import io.kvmesh.replica.KeyRequest;
+import io.kvmesh.replica.KeyService.DiskAccess;
+import io.kvmesh.replica.PeerCall;
+import io.kvmesh.replica.Refusal;
+import io.kvmesh.replica.ReplicaMessages;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
+import io.kvmesh.replica.Responder;
+import io.kvmesh.replica.RingFence;
+import io.kvmesh.storage.SiblingRule;
+import io.kvmesh.transport.Verb;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Reads one key of a map with siblings. Its fields are guarded by the tally's monitor.
+ *
+ * <ol>
+ *   <li>The caller reads its own replica, and asks the rest of a quorum for their versions. Without a replica of its
+ *       own it asks for cells.
+ *   <li>A replica with another version is asked for its cell. All cells are joined.
+ *   <li>If a replica fails or is slow, all others are asked.
+ *   <li>Replicas that differ from the result get it. The caller does not wait for that.
+ * </ol>
+ */
+final class SiblingRead extends SiblingRound {
+    private static final Logger LOG = LoggerFactory.getLogger(SiblingRead.class);
+
+    private final List<NodeId> unasked;
+
+    /** Of the replicas that have answered, in that order. */
+    private final Map<NodeId, Version> versions = new LinkedHashMap<>(4);
+
+    private @Nullable Cell joined;
+
+    /** The copy of this member while it answers no reads: the last resort of a lenient read. */
+    private @Nullable Cell unconfirmed;
+
+    private SiblingRead(SiblingCall call, ClusterView view, List<NodeId> excluded) {
+        super(
+                call,
+                view,
+                call.context()
+                        .plans()
+                        .ofRead(view, call.key().partition(), call.level().level()));
+        boolean isTarget = plan.targets().contains(context.self());
+        unasked = new ArrayList<>(
+                context.slowReplicas().ordered(isTarget ? plan.fromSelfOn() : plan.nearFirst(), call.nowNanos()));
+        if (call.level().isLenient()) {
+            for (NodeId replica : view.ring().replicasOf(call.key().partition())) {
+                if (view.isAlive(replica) && !unasked.contains(replica)) {
+                    unasked.add(replica);
+                }
+            }
+        }
+        unasked.removeAll(excluded);
+    }
+
+    /**
+     * What a read has found.
+     *
+     * @param cell may be a tombstone, or expired
+     * @param answered the replicas that have answered, the fastest first
+     */
+    record Found(@Nullable Cell cell, List<NodeId> answered) {}
+
+    /** Waits for the replicas, and may read the disk. */
+    static Found read(SiblingCall call, List<NodeId> excluded) {
+        while (true) {
+            SiblingRead round = new SiblingRead(call, call.context().view().get(), excluded);
+            round.start();
+            Verdict verdict = round.verdict();
+            if (!round.pausesForRing(verdict)) {
+                return round.finish(verdict);
+            }
+        }
+    }
+
+    private void start() {
+        if (!call.level().isLenient() && !plan.isPossible()) {
+            throw plan.unavailable("read");
+        }
+        unasked.forEach(tally::await);
+        if (unasked.remove(context.self())) {
+            KeyOfMap key = new KeyOfMap(call.map().id(), call.key());
+            KeyRequest request =
+                    new KeyRequest(context.self(), view.epoch(), key, Request.READ_CELL, false, false, null);
+            context.keyService().serve(request, false, DiskAccess.ALLOWED, this);
+        }
+        if (isDone()) {
+            return;
+        }
+        List<NodeId> first;
+        synchronized (tally) {
+            first = new ArrayList<>(tally.completing(unasked));
+            unasked.removeAll(first);
+        }
+        ask(first);
+        if (first.isEmpty()) {
+            askRest();
+        }
+        deadlineNanos = Math.min(
+                call.lateNanos(), call.nowNanos() + context.speculativeDelay().nanos());
+        count(unchanged -> {});
+    }
+
+    private void askRest() {
+        List<NodeId> rest;
+        synchronized (tally) {
+            rest = unasked.stream().filter(tally::isUseful).toList();
+            unasked.removeAll(rest);
+        }
+        ask(rest);
+    }
+
+    private void ask(List<NodeId> replicas) {
+        boolean hasCell;
+        synchronized (tally) {
+            hasCell = joined != null;
+        }
+        call.ask(replicas, view.epoch(), hasCell ? Verb.REPLICA_READ_VERSION : Verb.REPLICA_READ, 0, out -> {}, this);
+    }
+
+    @Override
+    void expire() {
+        if (call.nowNanos() - call.lateNanos() >= 0) {
+            context.slowReplicas().mark(awaited(), call.nowNanos());
+        }
+        askRest();
+        super.expire();
+    }
+
+    @Override
+    public void onReply(KeyReply reply) {
+        onCell(context.self(), ((Reply.Value) reply.reply()).cell());
+    }
+
+    @Override
+    public void onNotAdmitted(RingFence.Verdict verdict) {
+        if (verdict == RingFence.Verdict.REBUILDING && call.level().isLenient()) {
+            Cell own = context.engine().read(call.map().id(), call.key());
+            synchronized (tally) {
+                unconfirmed = own;
+                tally.onFallback();
+            }
+        }
+        super.onNotAdmitted(verdict);
+    }
+
+    @Override
+    public void onAnswer(NodeId from, ReplyStatus status, ByteReader answer) {
+        switch (status) {
+            case ABSENT -> onCell(from, null);
+            case CELL -> onCell(from, ReplicaMessages.readCell(answer));
+            case VERSION -> onVersion(from, ReplicaMessages.readVersion(answer));
+            default -> throw new MalformedBytesException("status " + status + " is no reply to a read");
+        }
+    }
+
+    private void onVersion(NodeId from, Version version) {
+        boolean isKnown;
+        synchronized (tally) {
+            isKnown = versions.containsValue(version) || version.equals(Version.of(joined));
+        }
+        if (isKnown) {
+            onSuccess(from, version, null);
+        } else if (!isDone()) {
+            call.ask(List.of(from), view.epoch(), Verb.REPLICA_READ, 0, out -> {}, this);
+        }
+    }
+
+    private void onCell(NodeId from, @Nullable Cell cell) {
+        try {
+            onSuccess(from, Version.of(cell), cell);
+        } catch (CorruptDataException e) {
+            onNone(from, Refusal.CORRUPT, String.valueOf(e.getMessage()));
+        }
+    }
+
+    private void onSuccess(NodeId from, Version version, @Nullable Cell cell) {
+        count(counted -> {
+            joined = cell == null ? joined : SiblingCells.join(joined, cell);
+            versions.put(from, version);
+            counted.onSuccess(from);
+        });
+    }
+
+    @Override
+    void onReplicaFailed(NodeId replica, @Nullable Refusal refusal) {
+        count(counted -> counted.onFailure(replica));
+        if (!isDone()) {
+            askRest();
+        }
+    }
+
+    private Found finish(Verdict verdict) {
+        if (verdict == Verdict.FAILED) {
+            throw failure();
+        }
+        Cell result;
+        List<NodeId> answered;
+        List<NodeId> differing = new ArrayList<>(0);
+        synchronized (tally) {
+            result = versions.isEmpty() ? unconfirmed : joined;
+            answered = List.copyOf(versions.keySet());
+            versions.forEach((replica, version) -> {
+                if (result != null && needsRepair(version, result)) {
+                    differing.add(replica);
+                }
+            });
+        }
+        if (result != null && !differing.isEmpty()) {
+            repair(differing, result);
+        }
+        return new Found(result, answered);
+    }
+
+    /** A replica without a cell needs no removal, which it may have forgotten already. */
+    private static boolean needsRepair(Version stored, Cell result) {
+        return !stored.equals(result.version())
+                && !(stored.equals(Version.NONE) && SiblingCells.isRemoval(result))
+                && (result.isTombstone() || result.value().length <= SiblingRule.JOINED_BYTES_MAX);
+    }
+
+    private void repair(List<NodeId> replicas, Cell result) {
+        context.readRepairs().add(replicas.size());
+        boolean isHere = replicas.remove(context.self());
+        call.next().send(replicas, view.epoch(), result, new Unawaited());
+        if (isHere) {
+            call.storeHere(view.epoch(), result, Responder.NONE);
+        }
+    }
+
+    private KvException failure() {
+        String what = call.describe() + " was not read";
+        if (call.nowNanos() - call.deadlineNanos() >= 0) {
+            return new ReadTimeoutException(what + " in time" + details() + ". Read it again.");
+        }
+        return plan.targets().isEmpty() ? plan.unavailable("read") : failures.nothingDone(what, view);
+    }
+
+    @Override
+    KvException interrupted(InterruptedException cause) {
+        return call.readInterrupted(cause);
+    }
+
+    @Override
+    StoreClosedException closed() {
+        return new StoreClosedException(call.describe() + " was not read: the store was closed");
+    }
+
+    /** The next read or a Merkle repair makes up for a read repair that fails. */
+    private static final class Unawaited implements PeerCall.Asker {
+        @Override
+        public void onAnswer(NodeId from, ReplyStatus status, ByteReader answer) {}
+
+        @Override
+        public void onNone(NodeId from, @Nullable Refusal refusal, String reason) {
+            LOG.debug("Member {} did not take a read repair: it {}", from, reason);
+        }
+    }
+}

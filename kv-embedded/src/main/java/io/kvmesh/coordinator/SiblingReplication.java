@@ -1,0 +1,168 @@
+package io.kvmesh.coordinator;
+
+import io.kvmesh.api.KvException;
+import io.kvmesh.api.StoreClosedException;
+import io.kvmesh.api.WriteTimeoutException;
+import io.kvmesh.codec.ByteReader;
+import io.kvmesh.codec.MalformedBytesException;
+import io.kvmesh.hint.HintedHandoff;
+import io.kvmesh.hint.MissedWrite;
+import io.kvmesh.hint.StandIns;
+import io.kvmesh.membership.ClusterView;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.protocol.SiblingTally.Verdict;
+import io.kvmesh.replica.KeyReply;
+import io.kvmesh.replica.Refusal;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
+import io.kvmesh.replica.WriteKind;
+import java.util.ArrayList;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Brings the cell of a write to the replicas of a map with siblings. Thread-safe.
+ *
+ * <p>Living replicas get the cell at once, and the others a hint. A cell that no replica has given its dot travels as
+ * hints only, since no replica has answered its coordinator. A join can be repeated, so a replica may get both.
+ */
+final class SiblingReplication extends SiblingRound implements MissedWrite.Write {
+    private final Cell cell;
+    private final @Nullable NodeId author;
+    private final StandIns standIns;
+    private final List<NodeId> replicas;
+    private final List<NodeId> asked;
+    private final MissedWrite missed;
+
+    private SiblingReplication(SiblingCall call, ClusterView view, Cell cell, @Nullable NodeId author) {
+        super(call, view, planOf(call, view));
+        HintedHandoff handoff = context.handoff();
+        this.cell = cell;
+        this.author = author;
+        // Members behind the replicas may be out of reach too, and each would take a quarter of the timeout.
+        this.standIns =
+                author == null && handoff != null && call.level().isLenient() ? handoff.ownStandIn() : plan.standIns();
+        this.replicas = view.replicas(call.key().partition());
+        this.asked = author == null ? List.of() : ReplicaPlan.ReplicaGroup.alive(view, replicas);
+        this.missed = new MissedWrite(
+                handoff, standIns, asked, call.map(), call.key(), cell, context.operationTimeoutNanos(), this);
+    }
+
+    static ReplicaPlan planOf(SiblingCall call, ClusterView view) {
+        int partition = call.key().partition();
+        HintedHandoff handoff = call.context().handoff();
+        SiblingLevel level = call.level();
+        return level.mode() == SiblingLevel.Mode.SLOPPY && handoff != null
+                ? ReplicaPlan.ofWrite(view, partition, level.level(), handoff.standIns(view, partition, level.level()))
+                : call.context().plans().ofWrite(view, partition, level.level());
+    }
+
+    /**
+     * Waits for the replicas.
+     *
+     * @param author the replica that has stored the cell; null if none has
+     * @return whether a quorum has the cell
+     */
+    static boolean replicate(SiblingCall call, Cell cell, @Nullable NodeId author) {
+        while (true) {
+            SiblingReplication round =
+                    new SiblingReplication(call, call.context().view().get(), cell, author);
+            round.start();
+            Verdict verdict = round.verdict();
+            if (verdict != Verdict.QUORUM) {
+                // The caller may close the store next, long before these requests time out.
+                round.awaited().forEach(silent -> round.missed.onMissed(silent, null));
+            }
+            if (round.pausesForRing(verdict)) {
+                continue;
+            } else if (verdict == Verdict.FAILED) {
+                throw new WriteTimeoutException(call.unknown(
+                        "too few replicas have it for " + call.level().level() + round.details()));
+            }
+            return verdict == Verdict.QUORUM && author != null;
+        }
+    }
+
+    private void start() {
+        NodeId stored = author;
+        List<NodeId> others = new ArrayList<>(asked);
+        others.remove(stored);
+        (standIns.isEmpty() ? asked : replicas).forEach(tally::await);
+        if (stored != null) {
+            tally.onSuccess(stored);
+        }
+        boolean isHere = others.remove(context.self());
+        call.send(others, view.epoch(), cell, this);
+        if (isHere) {
+            call.storeHere(view.epoch(), cell, this);
+        }
+        if (stored == null) {
+            missed.makeDue();
+        } else {
+            missed.onStored();
+        }
+        count(unchanged -> {});
+    }
+
+    @Override
+    void expire() {
+        if (!standIns.isEmpty()) {
+            awaited().forEach(silent -> missed.onMissed(silent, null));
+        }
+        super.expire();
+    }
+
+    @Override
+    public void onAnswer(NodeId from, ReplyStatus status, ByteReader answer) {
+        if (status != ReplyStatus.WRITTEN) {
+            throw new MalformedBytesException("status " + status + " is no reply to a cell");
+        }
+        count(counted -> counted.onSuccess(from));
+    }
+
+    /** The acceptor rejects no cell that comes as a hint does. */
+    @Override
+    public void onReply(KeyReply reply) {
+        count(counted -> counted.onSuccess(context.self()));
+    }
+
+    @Override
+    void onReplicaFailed(NodeId replica, @Nullable Refusal refusal) {
+        missed.onMissed(replica, refusal);
+        if (standIns.isEmpty()) {
+            count(counted -> counted.onFailure(replica));
+        }
+    }
+
+    @Override
+    public void onStandIn(NodeId replica, NodeId holder) {
+        missed.onStored();
+        count(counted -> counted.onSuccess(replica));
+    }
+
+    @Override
+    public void onNoStandIn(NodeId replica, @Nullable Refusal refusal, String reason) {
+        failures.add(replica, refusal, "no hint is kept: " + reason);
+        count(counted -> counted.onFailure(replica));
+    }
+
+    @Override
+    public WriteKind kindOfHints() {
+        return WriteKind.DECIDED;
+    }
+
+    @Override
+    public boolean isStampDoubted() {
+        return false;
+    }
+
+    @Override
+    KvException interrupted(InterruptedException cause) {
+        return call.writeInterrupted(cause);
+    }
+
+    @Override
+    StoreClosedException closed() {
+        return call.writeClosed();
+    }
+}

@@ -1,0 +1,107 @@
+package io.kvmesh.coordinator;
+
+import io.kvmesh.api.KvException;
+import io.kvmesh.membership.ClusterView;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.protocol.SiblingTally;
+import io.kvmesh.protocol.SiblingTally.Verdict;
+import io.kvmesh.replica.Refusal;
+import io.kvmesh.replica.ReplicaService;
+import io.kvmesh.replica.Responder;
+import io.kvmesh.replica.RingFence;
+import java.util.List;
+import java.util.Objects;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Drives a {@link SiblingTally} through one round of requests under one state of the ring. The tally is guarded by its
+ * own monitor. The waiting caller is the timer: the deadline of the operation is the next moment at which it acts.
+ */
+abstract class SiblingRound extends Operation<Verdict> implements FailureLog.Asker, Responder {
+    final SiblingCall call;
+    final ClusterView view;
+    final ReplicaPlan plan;
+    final SiblingTally tally;
+    final FailureLog failures = new FailureLog();
+
+    private volatile boolean metOtherRing;
+
+    SiblingRound(SiblingCall call, ClusterView view, ReplicaPlan plan) {
+        super(call.context(), call.lateNanos());
+        this.call = call;
+        this.view = view;
+        this.plan = plan;
+        this.tally =
+                call.level().isLenient() ? SiblingTally.lenient(plan.quorum()) : SiblingTally.strict(plan.quorum());
+    }
+
+    final Verdict verdict() {
+        return Objects.requireNonNull(await());
+    }
+
+    /** Whether a round that missed its quorum is worth repeating, after a pause that this method makes. */
+    final boolean pausesForRing(Verdict verdict) {
+        return verdict != Verdict.QUORUM
+                && metOtherRing
+                && call.pauseForRing(verdict == Verdict.ENOUGH ? call.lateNanos() : call.deadlineNanos());
+    }
+
+    /** Changes the tally, and ends the round if that decides it. */
+    final void count(Consumer<SiblingTally> event) {
+        Verdict verdict;
+        synchronized (tally) {
+            event.accept(tally);
+            verdict = tally.verdict();
+        }
+        if (verdict != Verdict.WAIT) {
+            succeed(verdict);
+        }
+    }
+
+    final List<NodeId> awaited() {
+        synchronized (tally) {
+            return tally.awaited();
+        }
+    }
+
+    /** Names the replicas that failed or are silent, to be appended to a sentence. */
+    final String details() {
+        return failures.describe(view) + FailureLog.describeSilent(view, awaited());
+    }
+
+    @Override
+    void expire() {
+        long nowNanos = call.nowNanos();
+        if (nowNanos - call.lateNanos() < 0) {
+            deadlineNanos = call.lateNanos();
+            return;
+        }
+        deadlineNanos = call.deadlineNanos();
+        count(SiblingTally::onLate);
+        if (nowNanos - call.deadlineNanos() >= 0) {
+            succeed(Verdict.FAILED);
+        }
+    }
+
+    @Override
+    public final void onNone(NodeId from, @Nullable Refusal refusal, String reason) {
+        if (refusal != null && refusal.isOfRing()) {
+            metOtherRing = true;
+        }
+        failures.add(from, refusal, reason);
+        onReplicaFailed(from, refusal);
+    }
+
+    abstract void onReplicaFailed(NodeId replica, @Nullable Refusal refusal);
+
+    @Override
+    public void onNotAdmitted(RingFence.Verdict verdict) {
+        onNone(context.self(), verdict.refusal(), context.replica().fence().describe(view.epoch()));
+    }
+
+    @Override
+    public final void onFailed(KvException reason) {
+        onNone(context.self(), ReplicaService.refusalOf(reason), String.valueOf(reason.getMessage()));
+    }
+}

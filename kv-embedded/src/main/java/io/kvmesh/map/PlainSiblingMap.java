@@ -1,0 +1,294 @@
+package io.kvmesh.map;
+
+import io.kvmesh.api.CodecException;
+import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.api.Context;
+import io.kvmesh.api.KvException;
+import io.kvmesh.codec.PlainValues;
+import io.kvmesh.coordinator.SiblingLevel;
+import io.kvmesh.map.PlainMap.Range;
+import io.kvmesh.map.PlainMap.Stored;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.SiblingKind;
+import io.kvmesh.model.SiblingState;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Iterator;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.TreeMap;
+import java.util.function.Consumer;
+import java.util.function.Function;
+import java.util.function.LongConsumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A map with siblings of any kind, whose keys and values are {@linkplain PlainValues plain data}. Immutable. Input that
+ * does not fit the types or the kind throws {@link IllegalArgumentException}.
+ */
+public final class PlainSiblingMap<K, N, V> {
+    /** A page ends when its cells have so many bytes. */
+    private static final int PAGE_BYTES_MAX = 1 << 20;
+
+    /** A rough size on the heap of one part of a decoded item. */
+    private static final int PART_BYTES = 128;
+
+    private final SiblingAccess<K, N, V> access;
+    private final PlainValues values;
+
+    /** Converts keys and values. It must not read or write single keys. */
+    private final PlainMap<K, V> forms;
+
+    public PlainSiblingMap(SiblingAccess<K, N, V> access, PlainValues values) {
+        this.access = access;
+        this.values = values;
+        this.forms = at(access.readLevel().level());
+    }
+
+    private PlainMap<K, V> at(ConsistencyLevel level) {
+        return new PlainMap<>(access.state(), access.levels(level), values);
+    }
+
+    /**
+     * The plain forms of a map.
+     *
+     * @param name of elements or fields; null for the other kinds
+     * @param value of siblings or of the values of fields; null for the other kinds
+     */
+    public record Shape(
+            SiblingKind kind,
+            PlainValues.Shape key,
+            PlainValues.@Nullable Shape name,
+            PlainValues.@Nullable Shape value) {}
+
+    /**
+     * A sibling, a subtotal, an element, or a field with the value that is shown.
+     *
+     * @param name the element or field; null for the other kinds
+     * @param value a {@code Long} for a subtotal; null for an element
+     * @param member that gave the write its dot
+     * @param clock of a sibling: what its writer had seen, and the write itself; empty for the other kinds
+     */
+    public record Item(
+            @Nullable Object name,
+            @Nullable Object value,
+            String member,
+            long timestampMicros,
+            Map<String, Long> clock) {}
+
+    /**
+     * One key as the application sees it.
+     *
+     * @param items siblings and subtotals oldest first, elements and fields in their order
+     * @param sum of a counter, with the subtotals that are no items any more; 0 for the other kinds
+     * @param context has the clock of the whole key
+     * @param timeLeft null if the key has no end
+     */
+    public record Entry(
+            Object key,
+            List<Item> items,
+            long sum,
+            Context context,
+            @Nullable Duration timeLeft) {
+        /** Whether the key has no value. Its context may still have a clock. */
+        public boolean isEmpty() {
+            return items.isEmpty() && sum == 0;
+        }
+    }
+
+    public String name() {
+        return forms.name();
+    }
+
+    public SiblingKind kind() {
+        return access.codec().kind();
+    }
+
+    public Shape shape() {
+        return new Shape(
+                kind(),
+                values.shapeOf(access.state().spec().keyType()),
+                kind().hasNames() ? values.shapeOf(access.codec().nameType()) : null,
+                kind().hasValues() ? forms.shape().value() : null);
+    }
+
+    /** The same map with a strict level for reads. */
+    public PlainSiblingMap<K, N, V> readingAt(ConsistencyLevel level) {
+        return new PlainSiblingMap<>(access.with(SiblingLevel.strict(level), access.writeLevel()), values);
+    }
+
+    /** The same map with a strict level for writes. */
+    public PlainSiblingMap<K, N, V> writingAt(ConsistencyLevel level) {
+        return new PlainSiblingMap<>(access.with(access.readLevel(), SiblingLevel.strict(level)), values);
+    }
+
+    public boolean isDropped() {
+        return forms.isDropped();
+    }
+
+    /** See {@link PlainMap#hasRecordKeys}. */
+    public boolean hasRecordKeys() {
+        return forms.hasRecordKeys();
+    }
+
+    /** See {@link PlainMap#typedKey}. */
+    public K typedKey(@Nullable Object plain) {
+        return forms.typedKey(plain);
+    }
+
+    public Object plainKey(Object typed) {
+        return forms.plainKey(typed);
+    }
+
+    /** See {@link PlainMap#key}. */
+    public Key key(@Nullable Object plain) {
+        return forms.key(plain);
+    }
+
+    /** @param room see {@link PlainMap#entryOf} */
+    public Entry get(Key key, LongConsumer room) {
+        Entry entry = entryOf(key, access.readCell(key), room);
+        access.countIfConflict(kind() == SiblingKind.SIBLINGS ? entry.items().size() : 0);
+        return entry;
+    }
+
+    /** Decodes what {@link #page} has found. */
+    public Entry entryOf(Stored stored, LongConsumer room) {
+        return entryOf(stored.key(), stored.cell(), room);
+    }
+
+    private Entry entryOf(Key key, @Nullable Cell cell, LongConsumer room) {
+        SiblingState read = access.stateOf(cell);
+        List<SiblingState.Item> shown = switch (kind()) {
+            case SIBLINGS -> access.distinctValues(read);
+            case COUNTER -> read.items();
+            case SET, FIELDS -> List.copyOf(access.byName(read, item -> item).values());
+        };
+        return new Entry(
+                plainKey(access.state().decodeKey(key)),
+                shown.stream().map(item -> plainItem(item, room)).toList(),
+                kind() == SiblingKind.COUNTER ? read.sum() : 0,
+                access.contextOf(key, read),
+                read.isEmpty() ? null : access.state().timeLeft(cell));
+    }
+
+    private Item plainItem(SiblingState.Item item, LongConsumer room) {
+        room.accept(PART_BYTES + 2L * (item.name().length + item.value().length));
+        Consumer<Object> onPart = part -> room.accept(PART_BYTES);
+        SiblingCodec<N, V> codec = access.codec();
+        Object name = kind().hasNames()
+                ? values.toPlain(codec.nameCodec().decode(item.name()), codec.nameType(), onPart)
+                : null;
+        Object value = kind() == SiblingKind.COUNTER ? Long.valueOf(item.subtotal()) : null;
+        if (kind().hasValues()) {
+            value = values.toPlain(
+                    codec.decode(item.value()), access.state().spec().genericValueType(), onPart);
+        }
+        Map<String, Long> clock = new TreeMap<>();
+        if (kind() == SiblingKind.SIBLINGS) {
+            for (Map.Entry<NodeId, Long> count : item.clock().entrySet()) {
+                clock.put(count.getKey().toString(), count.getValue());
+            }
+        }
+        return new Item(name, value, item.actor().member().toString(), item.timestampMicros(), clock);
+    }
+
+    /** Only for siblings. */
+    public void put(Key key, @Nullable Object value, Context seen) {
+        requireKind("put a value", SiblingKind.SIBLINGS);
+        access.put(key, forms.encode(value), seen);
+    }
+
+    /** Removes all items that a read has seen. Not for counters. */
+    public void remove(Key key, Context seen) {
+        requireKind("remove by a context", SiblingKind.SIBLINGS, SiblingKind.SET, SiblingKind.FIELDS);
+        access.remove(key, seen);
+    }
+
+    /** Only for counters. */
+    public void add(Key key, long delta) {
+        requireKind("add a number", SiblingKind.COUNTER);
+        access.add(key, delta);
+    }
+
+    /** Only for sets. */
+    public void addElement(Key key, @Nullable Object element) {
+        requireKind("add an element", SiblingKind.SET);
+        access.addElement(key, typedName(element));
+    }
+
+    /** Only for field maps. */
+    public void putField(Key key, @Nullable Object field, @Nullable Object value) {
+        requireKind("put a field", SiblingKind.FIELDS);
+        access.putField(key, typedName(field), forms.encode(value));
+    }
+
+    /** Removes an element of a set, or a field. */
+    public void removeNamed(Key key, @Nullable Object name) {
+        requireKind("remove an element or field", SiblingKind.SET, SiblingKind.FIELDS);
+        access.removeNamed(key, typedName(name));
+    }
+
+    /** See {@link io.kvmesh.api.ConvergentMap#clear}. */
+    public void clear() {
+        access.clear();
+    }
+
+    private N typedName(@Nullable Object plain) {
+        Class<N> type = access.codec().nameType();
+        N typed = type.cast(values.fromPlain(plain, type, kind() == SiblingKind.SET ? "element" : "field"));
+        try {
+            // So that a CodecException that reaches a tool is always one of what is stored.
+            access.codec().nameCodec().encode(Objects.requireNonNull(typed));
+        } catch (CodecException e) {
+            throw new IllegalArgumentException(e.getMessage(), e);
+        }
+        return typed;
+    }
+
+    private void requireKind(String action, SiblingKind... kinds) {
+        if (!Arrays.asList(kinds).contains(kind())) {
+            throw new IllegalArgumentException(
+                    "map '" + name() + "' is of kind " + kind().label() + ", in which one cannot " + action);
+        }
+    }
+
+    /**
+     * The first keys of a range that have a value, in their order: at most so many, and about 1 MiB. Empty only if the
+     * range has none.
+     *
+     * @param keyOfText the plain key that a bound of the range stands for
+     */
+    public List<Stored> page(Range range, Function<String, @Nullable Object> keyOfText, int countMax) {
+        try {
+            return first(forms.scan(range, keyOfText, countMax), countMax);
+        } catch (KvException e) {
+            if (!access.fallsBackAfter(e)) {
+                throw e;
+            }
+            return first(at(ConsistencyLevel.ONE).scan(range, keyOfText, countMax), countMax);
+        }
+    }
+
+    private List<Stored> first(Iterator<Stored> found, int countMax) {
+        List<Stored> page = new ArrayList<>();
+        long bytes = 0;
+        while (page.size() < countMax && bytes < PAGE_BYTES_MAX && found.hasNext()) {
+            Stored next = found.next();
+            if (access.hasItems(next.cell())) {
+                page.add(next);
+                bytes += next.bytes();
+            }
+        }
+        return page;
+    }
+
+    /** The cursor of the keys behind this one. */
+    public String cursorOf(Key key) {
+        return forms.cursorOf(key);
+    }
+}

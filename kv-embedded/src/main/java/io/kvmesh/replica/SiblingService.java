@@ -1,0 +1,191 @@
+package io.kvmesh.replica;
+
+import io.kvmesh.api.CorruptDataException;
+import io.kvmesh.api.KvException;
+import io.kvmesh.codec.ByteReader;
+import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.HybridClock;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.MapId;
+import io.kvmesh.model.Mutation;
+import io.kvmesh.model.RingEpoch;
+import io.kvmesh.model.Version;
+import io.kvmesh.replica.ReplicaMessages.Head;
+import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
+import io.kvmesh.replica.RingFence.Verdict;
+import io.kvmesh.runtime.Lane;
+import io.kvmesh.runtime.Scheduler;
+import io.kvmesh.storage.StorageEngine;
+import io.kvmesh.storage.WriteCallback;
+import io.kvmesh.transport.InboundRequest;
+import io.kvmesh.transport.Messenger;
+import io.kvmesh.transport.Verb;
+import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The replica's side of writes to maps with siblings. Thread-safe.
+ *
+ * <p>The replica gives a write its dot, and stores the cell before any other member can learn of that dot. Cells pass
+ * the ring's fence but not the acceptor: these maps have no ballots, so no promise or floor concerns them.
+ */
+public final class SiblingService {
+    private final StorageEngine engine;
+    private final RingFence fence;
+    private final HybridClock clock;
+    private final Scheduler scheduler;
+    private final SiblingActors actors;
+
+    /** Learns what became of a write. One method is called once, perhaps under the key's lock; it must not block. */
+    public interface Listener {
+        /** The cell has met the durability setting. */
+        void onStored(Cell cell);
+
+        /** The write breaks a limit. Nothing was done. */
+        void onInvalid(String reason);
+
+        /** The ring has changed. Nothing was done. */
+        void onNotAdmitted(Verdict verdict);
+
+        void onFailed(KvException reason);
+    }
+
+    /** @param random differs in each run of the member */
+    public SiblingService(
+            StorageEngine engine, RingFence fence, HybridClock clock, Scheduler scheduler, LongSupplier random) {
+        this.engine = engine;
+        this.fence = fence;
+        this.clock = clock;
+        this.scheduler = scheduler;
+        this.actors = new SiblingActors(engine.nodeId(), clock, random);
+    }
+
+    public void register(Messenger messenger) {
+        messenger.handle(Verb.SIBLING_WRITE, this::onRequest);
+    }
+
+    /** Gives a write its dot, and stores its cell. May read the disk. */
+    public void write(RingEpoch epoch, MapId map, Key key, SiblingWrite write, Listener listener) {
+        admit(
+                epoch,
+                key,
+                listener,
+                () -> engine.rules(map).<@Nullable Void>underKeyLock(key, () -> {
+                    writeUnderLock(map, key, write, listener);
+                    return null;
+                }));
+    }
+
+    private void writeUnderLock(MapId map, Key key, SiblingWrite write, Listener listener) {
+        Cell present = engine.read(map, key);
+        SiblingWrite.Author author = actors.next(
+                write.kind(), engine.siblings().losses(), engine.siblings().prunableBeforeMicros(map, key.partition()));
+        Cell cell;
+        try {
+            cell = write.applyTo(present, author, clock);
+        } catch (IllegalArgumentException e) {
+            listener.onInvalid(String.valueOf(e.getMessage()));
+            return;
+        }
+        engine.write(new Mutation(map, key, cell), new Stored(cell, listener));
+    }
+
+    private void admit(RingEpoch epoch, Key key, Listener listener, Runnable write) {
+        try {
+            Verdict verdict = fence.write(epoch, key.partition(), write);
+            if (verdict != Verdict.SERVED) {
+                listener.onNotAdmitted(verdict);
+            }
+        } catch (KvException e) {
+            listener.onFailed(e);
+        }
+    }
+
+    private void onRequest(InboundRequest request, ByteReader payload) {
+        Head head = ReplicaMessages.readHead(payload);
+        Runnable work;
+        if (SiblingMessages.isCell(payload)) {
+            Cell cell = ReplicaMessages.readCell(payload);
+            work = () -> join(head, cell, new RemoteListener(request, head.epoch(), fence, false));
+        } else {
+            SiblingWrite write = SiblingMessages.readWrite(payload);
+            Listener listener = new RemoteListener(request, head.epoch(), fence, true);
+            work = () -> write(head.epoch(), head.map(), head.key(), write, listener);
+        }
+        if (!Replies.isServed(engine, request, head.of())) {
+            return;
+        }
+        if (isResident(head)) {
+            work.run();
+        } else if (!scheduler.offer(Lane.READ, () -> runUnlessExpired(request, work))) {
+            request.replyOverloaded();
+        }
+    }
+
+    private static void runUnlessExpired(InboundRequest request, Runnable work) {
+        if (!request.isExpired()) {
+            work.run();
+        }
+    }
+
+    private boolean isResident(Head head) {
+        try {
+            return !StorageEngine.needsDisk(engine.readVersionResident(head.map(), head.key()));
+        } catch (KvException e) {
+            // The write meets the same error and replies with it, or goes by the tables that can be read.
+            return !(e instanceof CorruptDataException);
+        }
+    }
+
+    /** A timestamp from the future is not refused, since it decides nothing. It only must not move this clock. */
+    private void join(Head head, Cell cell, Listener listener) {
+        if (!clock.isTooFarAhead(cell.version().timestampMicros())) {
+            clock.observe(cell.version().timestampMicros());
+        }
+        Mutation mutation = new Mutation(head.map(), head.key(), cell);
+        admit(head.epoch(), head.key(), listener, () -> engine.write(mutation, new Stored(cell, listener)));
+    }
+
+    private record Stored(Cell cell, Listener listener) implements WriteCallback {
+        @Override
+        public void onWritten(@Nullable Version newer) {
+            listener.onStored(cell);
+        }
+
+        @Override
+        public void onFailed(KvException reason) {
+            listener.onFailed(reason);
+        }
+    }
+
+    private record RemoteListener(InboundRequest request, RingEpoch epoch, RingFence fence, boolean wantsCell)
+            implements Listener {
+        @Override
+        public void onStored(Cell cell) {
+            if (!wantsCell) {
+                request.reply(Replies.status(request, ReplyStatus.WRITTEN));
+                return;
+            }
+            ByteWriter reply = request.newReply(1 + ReplicaMessages.cellBytes(cell));
+            ReplicaMessages.putStatus(reply, ReplyStatus.CELL);
+            ReplicaMessages.putCell(reply, cell);
+            request.reply(reply);
+        }
+
+        @Override
+        public void onInvalid(String reason) {
+            request.reply(Replies.status(request, ReplyStatus.FORBIDDEN).putString(reason));
+        }
+
+        @Override
+        public void onNotAdmitted(Verdict verdict) {
+            Replies.refuse(request, fence, verdict, epoch);
+        }
+
+        @Override
+        public void onFailed(KvException reason) {
+            Replies.refuse(request, reason);
+        }
+    }
+}

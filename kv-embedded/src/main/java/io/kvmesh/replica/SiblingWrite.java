@@ -1,0 +1,84 @@
+package io.kvmesh.replica;
+
+import io.kvmesh.api.KvException;
+import io.kvmesh.model.Actor;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.Dot;
+import io.kvmesh.model.HybridClock;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.SiblingCells;
+import io.kvmesh.model.SiblingChange;
+import io.kvmesh.model.SiblingKind;
+import io.kvmesh.model.SiblingState;
+import io.kvmesh.model.Version;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A write of a map with siblings before it has a dot, and the limits that it must keep. Immutable.
+ *
+ * @param read what the coordinator has read of the key, if the change replaces items by their name
+ * @param timeToLiveMicros {@link Cell#NEVER} for no end
+ */
+public record SiblingWrite(
+        SiblingKind kind, SiblingChange change, @Nullable Cell read, long timeToLiveMicros) {
+    public static final int SIBLINGS_MAX = 64;
+
+    /** No write lets a cell grow beyond this. Joins may. */
+    public static final int CELL_BYTES_MAX = 1 << 20;
+
+    /** A context from further ahead would hide the writes of an actor until then. */
+    private static final long CONTEXT_AHEAD_MICROS_MAX = TimeUnit.DAYS.toMicros(1);
+
+    /**
+     * Who writes, and when.
+     *
+     * @param micros the timestamp for the dot
+     * @param prunedMicros see {@link SiblingState#prune}; zero to prune nothing
+     */
+    public record Author(Actor actor, long micros, long prunedMicros) {}
+
+    /**
+     * The cell of a key after this write.
+     *
+     * @param present has every earlier write that the author's actor made of the key
+     * @throws IllegalArgumentException if the write breaks a limit, or its context cannot have come from a read
+     * @throws KvException if a cell is corrupt
+     */
+    public Cell applyTo(@Nullable Cell present, Author author, HybridClock clock) {
+        Cell base = read == null ? present : SiblingCells.join(present, read);
+        NodeId member = author.actor().member();
+        Version fresh = new Version(clock.nextForOthers(true), member);
+        if (change.action() == SiblingChange.Action.ERASE) {
+            return SiblingCells.erased(base, fresh);
+        }
+        long nowMicros = clock.nowMicros();
+        SiblingState before = SiblingCells.stateOf(base, kind, nowMicros);
+        requireContextOfRead(before, nowMicros);
+        SiblingState after =
+                before.apply(change, author.actor(), author.micros()).prune(author.prunedMicros());
+        if (kind == SiblingKind.SIBLINGS && after.itemCount() > Math.max(SIBLINGS_MAX, before.itemCount())) {
+            throw new IllegalArgumentException("it has " + before.itemCount() + " siblings, and " + SIBLINGS_MAX
+                    + " are allowed. Read the key, and put one value with the context of that read");
+        }
+        long expiryMicros = timeToLiveMicros == Cell.NEVER ? Cell.NEVER : nowMicros + timeToLiveMicros;
+        Cell cell = SiblingCells.written(base, after, fresh, expiryMicros);
+        int bytes = cell.value().length;
+        int bytesBefore = base == null || !base.isLive(nowMicros) ? 0 : base.value().length;
+        // A counter has no items that its user could remove.
+        if (kind != SiblingKind.COUNTER && bytes > Math.max(CELL_BYTES_MAX, bytesBefore)) {
+            throw new IllegalArgumentException("it would take " + bytes + " bytes with all its values and clocks, over"
+                    + " the limit of " + CELL_BYTES_MAX + ". Replace or remove values, or spread them over more keys");
+        }
+        return cell;
+    }
+
+    private void requireContextOfRead(SiblingState state, long nowMicros) {
+        for (Dot seen : change.context()) {
+            if (seen.timestampMicros() - nowMicros > CONTEXT_AHEAD_MICROS_MAX && !state.covers(seen)) {
+                throw new IllegalArgumentException("its context names an unknown write more than a day ahead of this"
+                        + " member's clock. Read the key again, and pass that context on unchanged");
+            }
+        }
+    }
+}
