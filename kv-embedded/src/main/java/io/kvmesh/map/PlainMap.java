@@ -371,32 +371,27 @@ public final class PlainMap<K, V> {
     }
 
     /**
-     * Watches a range, as {@link io.kvmesh.api.KvMap#watch} does. Keys and values of the events are plain data.
+     * Watches a range, as {@link io.kvmesh.api.KvMap#watch} does. The events are not decoded, so that the caller can
+     * do that on its own thread and within its own memory: see {@link #entryOf} and {@link #plainKeyOf}.
      *
      * @param range its order and cursor do not matter
      * @param keyOfText the plain key that a bound of the range stands for
      */
-    public KvWatch watch(
+    public KvWatch watchStored(
             Range range,
             Function<String, @Nullable Object> keyOfText,
             WatchOptions options,
-            EntryListener<Object, Object> listener) {
-        return watch(watches().keysIn(keysOf(range, keyOfText)), options, listener);
+            EntryListener<Key, Cell> listener) {
+        return watches().watch(watches().keysIn(keysOf(range, keyOfText)), options, key -> key, cell -> cell, listener);
     }
 
     /** The same for one key. */
-    public KvWatch watch(Key key, WatchOptions options, EntryListener<Object, Object> listener) {
-        return watch(WatchedKeys.of(key), options, listener);
+    public KvWatch watchStored(Key key, WatchOptions options, EntryListener<Key, Cell> listener) {
+        return watches().watch(WatchedKeys.of(key), options, same -> same, cell -> cell, listener);
     }
 
-    private KvWatch watch(WatchedKeys keys, WatchOptions options, EntryListener<Object, Object> listener) {
-        return watches()
-                .watch(
-                        keys,
-                        options,
-                        key -> plainKey(state.decodeKey(key)),
-                        cell -> values.toPlain(state.found(cell), state.spec().genericValueType()),
-                        listener);
+    public Object plainKeyOf(Key key) {
+        return plainKey(state.decodeKey(key));
     }
 
     private MapWatches<K> watches() {
