@@ -31,7 +31,7 @@ public interface ConvergentMap<K> {
 
     /**
      * Removes what a scan finds, key by key. Not atomic: concurrent writes stay, and so does what only the other side
-     * of a network partition has. To be rid of a large map, drop it.
+     * of a network partition has. For counters see {@link CounterMap#remove}. To be rid of a large map, drop it.
      */
     void clear();
 }

@@ -25,7 +25,8 @@ public record HintsInfo(List<TargetHints> targets, long kept, long replayed, lon
     /**
      * What is kept for one member. Immutable.
      *
-     * @param member its identity: sixteen hexadecimal digits
+     * @param member its identity: sixteen hexadecimal digits. All zeros stand for the replicas of writes to a {@link
+     *     ConvergentMap} that have reached no replica yet
      * @param count how many writes
      * @param bytes the size of their keys and values, and a little for each
      * @param oldestMillis when the oldest of them was made, in milliseconds of wall time

@@ -48,4 +48,27 @@ public interface SiblingMap<K, V> extends ConvergentMap<K> {
         put(key, value, seen.context());
         return value;
     }
+
+    /**
+     * Reports the siblings of each key that changes, with the context that a write needs to replace them. A key without
+     * values is reported as removed.
+     *
+     * <p>As {@link KvMap#watch(KeyRange, WatchOptions, EntryListener)}, but each event is the result of a {@link #get}.
+     * So events go on during a network partition, while progress needs a quorum. A read that gave up on its quorum can
+     * show an older state, until the next change or repair of the key.
+     */
+    KvWatch watch(KeyRange<K> range, WatchOptions options, EntryListener<K, Siblings<V>> listener);
+
+    /** As {@link #watch(KeyRange, WatchOptions, EntryListener)}, for one key. */
+    KvWatch watch(K key, WatchOptions options, EntryListener<K, Siblings<V>> listener);
+
+    /** Watches a range with {@link WatchOptions#DEFAULT}. */
+    default KvWatch watch(KeyRange<K> range, EntryListener<K, Siblings<V>> listener) {
+        return watch(range, WatchOptions.DEFAULT, listener);
+    }
+
+    /** Watches one key with {@link WatchOptions#DEFAULT}. */
+    default KvWatch watch(K key, EntryListener<K, Siblings<V>> listener) {
+        return watch(key, WatchOptions.DEFAULT, listener);
+    }
 }

@@ -51,10 +51,10 @@ record SiblingCall(
         return new SiblingCall(context, map, key, level, newLateNanos, Math.max(deadlineNanos, newLateNanos));
     }
 
-    /** A lenient read of which a write can do without the result. */
-    SiblingCall brief(SiblingLevel readLevel) {
+    /** A step that ends after a quarter of the timeout, because the write can go on without it. */
+    SiblingCall brief(SiblingLevel stepLevel) {
         long untilNanos = nowNanos() + context.operationTimeoutNanos() / 4;
-        return new SiblingCall(context, map, key, readLevel, untilNanos, untilNanos);
+        return new SiblingCall(context, map, key, stepLevel, untilNanos, untilNanos);
     }
 
     long nowNanos() {

@@ -5,6 +5,7 @@ import io.kvmesh.api.KvException;
 import io.kvmesh.api.OverloadedException;
 import io.kvmesh.api.ReadTimeoutException;
 import io.kvmesh.api.UnavailableException;
+import io.kvmesh.api.WriteTimeoutException;
 import io.kvmesh.hint.HintedHandoff;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.metrics.MetricList;
@@ -20,7 +21,6 @@ import io.kvmesh.replica.SiblingService;
 import io.kvmesh.replica.SiblingWrite;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Objects;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
@@ -33,8 +33,9 @@ import org.slf4j.LoggerFactory;
  *
  * <ol>
  *   <li>A replica gives a write its dot and stores it: this member, if it is one.
- *   <li>Otherwise a read finds a replica that answers, and the write is forwarded to it. A forwarded write cannot be
- *       repeated, so it must not go to a replica that is cut off and not suspected yet.
+ *   <li>Otherwise a read finds a replica that answers, and the write is forwarded to it. Each attempt gets a dot of
+ *       its own, so the first must not go to a replica that is cut off and not suspected yet. If no reply comes all the
+ *       same, the write is repeated elsewhere, unless it is of a counter.
  *   <li>If no replica answers, the write is <em>detached</em>: it gets an actor of its own, and is kept as hints.
  *   <li>The whole cell goes to the other replicas, which join it with theirs.
  * </ol>
@@ -46,14 +47,17 @@ public final class SiblingCoordinator {
     private final CoordinatorContext context;
     private final SiblingService replica;
     private final DetachedWrites detached;
+    private final LongSupplier random;
     private final LongAdder conflicts = new LongAdder();
     private final LongAdder writesBelowQuorum = new LongAdder();
     private final LongAdder detachedWrites = new LongAdder();
+    private final LongAdder repeatedWrites = new LongAdder();
     private final LongAdder refusedWrites = new LongAdder();
 
     /** Takes over the verb of these maps. {@code random} differs in each run of the member. */
     public SiblingCoordinator(Coordinator coordinator, LongSupplier random) {
         this.coordinator = coordinator;
+        this.random = random;
         this.context = coordinator.context();
         this.replica = new SiblingService(
                 context.engine(), context.replica().fence(), context.stamps(), context.scheduler(), random);
@@ -73,6 +77,8 @@ public final class SiblingCoordinator {
                 .add(writesBelowQuorum.doubleValue());
         to.counter("sibling_writes_detached_total", "Writes to maps with siblings that reached no replica.")
                 .add(detachedWrites.doubleValue());
+        to.counter("sibling_writes_repeated_total", "Forwarded writes that were repeated, since no reply came.")
+                .add(repeatedWrites.doubleValue());
         to.counter("sibling_writes_refused_total", "Writes that would have made too many siblings or too large a key.")
                 .add(refusedWrites.doubleValue());
     }
@@ -87,6 +93,11 @@ public final class SiblingCoordinator {
         coordinator.hotKeys().count(map.id(), key, 1);
         return inTurn(() -> SiblingRead.read(SiblingCall.of(context, map, key, level), List.of()))
                 .cell();
+    }
+
+    /** Starts a read that never blocks. A key without items is reported as a tombstone. */
+    public void readAsync(MapDescriptor map, Key key, SiblingLevel level, WatchReads.Listener listener) {
+        SiblingRead.readAsync(SiblingCall.of(context, map, key, level), listener);
     }
 
     /** For a scan that finds different versions of a key. */
@@ -137,31 +148,69 @@ public final class SiblingCoordinator {
 
     /** Returns whether a quorum has the write. */
     private boolean write(SiblingCall call, SiblingWrite write) {
-        List<NodeId> refusing = new ArrayList<>(0);
-        KvException refusal = null;
+        Attempts attempts = new Attempts();
+        try {
+            return write(call, write, attempts);
+        } catch (KvException | IllegalArgumentException e) {
+            KvException doubt = attempts.doubt;
+            if (doubt == null || (e instanceof KvException known && known.outcome() == KvException.Outcome.UNKNOWN)) {
+                throw e;
+            }
+            doubt.addSuppressed(e);
+            throw doubt;
+        }
+    }
+
+    /** The replicas that have not taken a write. Confined to the caller's thread. */
+    private static final class Attempts {
+        final List<NodeId> failed = new ArrayList<>(0);
+
+        /** Why the last replica that refused did so. */
+        @Nullable
+        KvException refusal;
+
+        /** Of a replica that may have stored the write. */
+        @Nullable
+        KvException doubt;
+    }
+
+    private boolean write(SiblingCall call, SiblingWrite write, Attempts attempts) {
         while (true) {
             ClusterView view = context.view().get();
             requirePossible(call, view);
-            NodeId author = chooseAuthor(call, view, refusing);
+            NodeId author = chooseAuthor(call, view, attempts.failed);
             if (author == null) {
-                return writeDetached(call, write, refusal);
+                return writeDetached(call, write, attempts.refusal);
             }
-            SiblingDotRequest request = new SiblingDotRequest(call, view, author);
-            Cell cell = null;
-            try {
-                request.start(write, replica);
-                cell = Objects.requireNonNull(request.await());
-            } catch (KvException e) {
-                if (e.outcome() == KvException.Outcome.UNKNOWN || coordinator.isAlone()) {
-                    throw e;
-                } else if (!request.metOtherRing() || !call.pauseForRing(call.lateNanos())) {
-                    refusing.add(author);
-                    refusal = e;
-                }
-            }
+            Cell cell = requestDot(call, view, author, write, attempts);
             if (cell != null) {
                 return SiblingReplication.replicate(call.next(), cell, author);
             }
+        }
+    }
+
+    /** The cell that the replica has stored; null if the write is to be tried again. */
+    private @Nullable Cell requestDot(
+            SiblingCall call, ClusterView view, NodeId author, SiblingWrite write, Attempts attempts) {
+        boolean mayRepeat =
+                call.level().isLenient() && !author.equals(context.self()) && write.kind() != SiblingKind.COUNTER;
+        SiblingDotRequest request =
+                new SiblingDotRequest(mayRepeat ? call.brief(call.level()) : call.next(), view, author);
+        try {
+            request.start(write, replica, random);
+            return request.await();
+        } catch (KvException e) {
+            if (mayRepeat && e instanceof WriteTimeoutException && e.getCause() == null) {
+                repeatedWrites.increment();
+                attempts.doubt = e;
+                attempts.failed.add(author);
+            } else if (e.outcome() == KvException.Outcome.UNKNOWN || coordinator.isAlone()) {
+                throw e;
+            } else if (!request.metOtherRing() || !call.pauseForRing(call.lateNanos())) {
+                attempts.refusal = e;
+                attempts.failed.add(author);
+            }
+            return null;
         }
     }
 
@@ -205,9 +254,8 @@ public final class SiblingCoordinator {
     /** @param refusal why the last replica that answered did not take the write; null if none has answered */
     private boolean writeDetached(SiblingCall call, SiblingWrite write, @Nullable KvException refusal) {
         HintedHandoff handoff = context.handoff();
-        boolean mayHint = handoff != null
-                && !handoff.ownStandIn().isEmpty()
-                && call.level().mode() != SiblingLevel.Mode.STRICT;
+        boolean mayHint =
+                handoff != null && handoff.keepsOnlyCopies() && call.level().mode() != SiblingLevel.Mode.STRICT;
         if (refusal != null && !(mayHint && refusal instanceof UnavailableException)) {
             throw refusal;
         } else if (!mayHint) {

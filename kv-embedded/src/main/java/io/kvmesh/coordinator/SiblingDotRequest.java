@@ -17,11 +17,11 @@ import io.kvmesh.replica.SiblingService;
 import io.kvmesh.replica.SiblingWrite;
 import io.kvmesh.transport.Verb;
 import java.util.List;
+import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Asks one replica to give a write its dot and to store it. The result is the replica's cell. If it fails with the
- * outcome "unknown", no other replica may be asked: the write would take effect twice. Thread-safe.
+ * Asks one replica to give a write its dot and to store it. The result is the replica's cell. Thread-safe.
  */
 final class SiblingDotRequest extends Operation<Cell> implements FailureLog.Asker, SiblingService.Listener {
     private final SiblingCall call;
@@ -37,7 +37,7 @@ final class SiblingDotRequest extends Operation<Cell> implements FailureLog.Aske
     }
 
     /** May read the disk. */
-    void start(SiblingWrite write, SiblingService own) {
+    void start(SiblingWrite write, SiblingService own, LongSupplier random) {
         if (replica.equals(context.self())) {
             own.write(view.epoch(), call.map().id(), call.key(), write, this);
         } else {
@@ -47,7 +47,7 @@ final class SiblingDotRequest extends Operation<Cell> implements FailureLog.Aske
                     view.epoch(),
                     Verb.SIBLING_WRITE,
                     bytes,
-                    out -> SiblingMessages.putWrite(out, write),
+                    out -> SiblingMessages.putWrite(out, random.getAsLong(), write),
                     this);
         }
     }

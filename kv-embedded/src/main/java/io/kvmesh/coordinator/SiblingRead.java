@@ -24,12 +24,14 @@ import io.kvmesh.replica.ReplicaMessages;
 import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.replica.Responder;
 import io.kvmesh.replica.RingFence;
+import io.kvmesh.runtime.Lane;
 import io.kvmesh.storage.SiblingRule;
 import io.kvmesh.transport.Verb;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -50,6 +52,9 @@ final class SiblingRead extends SiblingRound {
 
     private final List<NodeId> unasked;
 
+    /** Whether a caller waits for the read. Otherwise no thread may block, and the ticks of its requests drive it. */
+    private final boolean isAwaited;
+
     /** Of the replicas that have answered, in that order. */
     private final Map<NodeId, Version> versions = new LinkedHashMap<>(4);
 
@@ -58,13 +63,14 @@ final class SiblingRead extends SiblingRound {
     /** The copy of this member while it answers no reads: the last resort of a lenient read. */
     private @Nullable Cell unconfirmed;
 
-    private SiblingRead(SiblingCall call, ClusterView view, List<NodeId> excluded) {
+    private SiblingRead(SiblingCall call, ClusterView view, List<NodeId> excluded, DiskAccess disk) {
         super(
                 call,
                 view,
                 call.context()
                         .plans()
                         .ofRead(view, call.key().partition(), call.level().level()));
+        isAwaited = disk == DiskAccess.ALLOWED;
         boolean isTarget = plan.targets().contains(context.self());
         unasked = new ArrayList<>(
                 context.slowReplicas().ordered(isTarget ? plan.fromSelfOn() : plan.nearFirst(), call.nowNanos()));
@@ -89,12 +95,41 @@ final class SiblingRead extends SiblingRound {
     /** Waits for the replicas, and may read the disk. */
     static Found read(SiblingCall call, List<NodeId> excluded) {
         while (true) {
-            SiblingRead round = new SiblingRead(call, call.context().view().get(), excluded);
+            SiblingRead round = new SiblingRead(call, call.context().view().get(), excluded, DiskAccess.ALLOWED);
             round.start();
             Verdict verdict = round.verdict();
             if (!round.pausesForRing(verdict)) {
                 return round.finish(verdict);
             }
+        }
+    }
+
+    /** Makes one round. A watch reads the key again after a failure. */
+    static void readAsync(SiblingCall call, WatchReads.Listener listener) {
+        SiblingRead round = new SiblingRead(call, call.context().view().get(), List.of(), DiskAccess.FORBIDDEN);
+        round.listen(() -> round.tell(listener));
+        try {
+            round.start();
+        } catch (KvException e) {
+            round.fail(e);
+        }
+    }
+
+    private void tell(WatchReads.Listener listener) {
+        Cell cell;
+        try {
+            cell = finish(Objects.requireNonNull(resultNow())).cell();
+        } catch (KvException e) {
+            listener.onFailure(e);
+            return;
+        }
+        listener.onRead(cell != null && SiblingCells.isRemoval(cell) ? Cell.tombstone(cell.version()) : cell);
+    }
+
+    @Override
+    public void onTick(long nowNanos) {
+        if (!isAwaited && !isDone() && nowNanos - deadlineNanos >= 0) {
+            expire();
         }
     }
 
@@ -107,7 +142,7 @@ final class SiblingRead extends SiblingRound {
             KeyOfMap key = new KeyOfMap(call.map().id(), call.key());
             KeyRequest request =
                     new KeyRequest(context.self(), view.epoch(), key, Request.READ_CELL, false, false, null);
-            context.keyService().serve(request, false, DiskAccess.ALLOWED, this);
+            context.keyService().serve(request, false, isAwaited ? DiskAccess.ALLOWED : DiskAccess.FORBIDDEN, this);
         }
         if (isDone()) {
             return;
@@ -159,7 +194,7 @@ final class SiblingRead extends SiblingRound {
 
     @Override
     public void onNotAdmitted(RingFence.Verdict verdict) {
-        if (verdict == RingFence.Verdict.REBUILDING && call.level().isLenient()) {
+        if (verdict == RingFence.Verdict.REBUILDING && call.level().isLenient() && isAwaited) {
             Cell own = context.engine().read(call.map().id(), call.key());
             synchronized (tally) {
                 unconfirmed = own;
@@ -248,8 +283,11 @@ final class SiblingRead extends SiblingRound {
         context.readRepairs().add(replicas.size());
         boolean isHere = replicas.remove(context.self());
         call.next().send(replicas, view.epoch(), result, new Unawaited());
-        if (isHere) {
-            call.storeHere(view.epoch(), result, Responder.NONE);
+        Runnable store = () -> call.storeHere(view.epoch(), result, Responder.NONE);
+        if (isHere && isAwaited) {
+            store.run();
+        } else if (isHere && !context.scheduler().offer(Lane.READ, store)) {
+            LOG.debug("A read repair of {} is left out, since too many reads wait for the disk", call.describe());
         }
     }
 

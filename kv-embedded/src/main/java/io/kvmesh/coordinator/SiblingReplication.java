@@ -18,6 +18,7 @@ import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.replica.WriteKind;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -39,9 +40,7 @@ final class SiblingReplication extends SiblingRound implements MissedWrite.Write
         HintedHandoff handoff = context.handoff();
         this.cell = cell;
         this.author = author;
-        // Members behind the replicas may be out of reach too, and each would take a quarter of the timeout.
-        this.standIns =
-                author == null && handoff != null && call.level().isLenient() ? handoff.ownStandIn() : plan.standIns();
+        this.standIns = plan.standIns();
         this.replicas = view.replicas(call.key().partition());
         this.asked = author == null ? List.of() : ReplicaPlan.ReplicaGroup.alive(view, replicas);
         this.missed = new MissedWrite(
@@ -96,10 +95,14 @@ final class SiblingReplication extends SiblingRound implements MissedWrite.Write
         if (isHere) {
             call.storeHere(view.epoch(), cell, this);
         }
-        if (stored == null) {
-            missed.makeDue();
-        } else {
+        if (stored != null) {
             missed.onStored();
+        } else if (call.level().isLenient()) {
+            // Members behind the replicas may be out of reach too, and each would take a quarter of the timeout.
+            tally.await(HintedHandoff.ALL_REPLICAS);
+            Objects.requireNonNull(context.handoff()).keepOnlyCopy(call.map(), call.key(), cell, this);
+        } else {
+            missed.makeDue();
         }
         count(unchanged -> {});
     }

@@ -12,6 +12,7 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.atomic.LongAdder;
+import java.util.function.ToLongFunction;
 
 /**
  * The hints that are kept, within their bounds. Confined to the hint lane, but for {@link #kept()}.
@@ -46,12 +47,23 @@ final class HintBook {
         return published.values().stream().mapToLong(Kept::bytes).sum();
     }
 
+    /** Whether a hint is the only copy of a write, and has no room: such hints are refused instead of dropped. */
+    boolean refuses(Hint hint) {
+        Kept kept = keptFor(hint.target());
+        return hint.target().equals(Hint.ALL_REPLICAS)
+                && (kept.count() >= limits.hintsPerTargetMax() || kept.bytes() >= limits.bytesPerTargetMax());
+    }
+
     /** Adds hints; they are durable when this returns. What is too much for a target goes first, from the oldest on. */
     void add(List<Hint> hints) {
         TreeMap<NodeId, List<Hint>> byTarget = new TreeMap<>();
         hints.forEach(hint -> byTarget.computeIfAbsent(hint.target(), absent -> new ArrayList<>())
                 .add(hint));
-        byTarget.forEach(this::makeRoom);
+        byTarget.forEach((target, added) -> {
+            if (!target.equals(Hint.ALL_REPLICAS)) {
+                makeRoom(target, added);
+            }
+        });
         SortedMap<NodeId, Removed> replaced = store.add(hints);
         counters.kept.add(hints.size());
         byTarget.forEach((target, added) -> {
@@ -74,9 +86,10 @@ final class HintBook {
         counters.replayed.add(delivered.size());
     }
 
-    /** Removes the hints whose writes were made before a time. */
-    void expire(long beforeMicros) {
+    /** Removes the hints whose writes were made before a time, which depends on their target. */
+    void expire(ToLongFunction<NodeId> beforeMicrosOf) {
         for (NodeId target : new TreeSet<>(current.keySet())) {
+            long beforeMicros = beforeMicrosOf.applyAsLong(target);
             while (keptFor(target).count() > 0 && keptFor(target).oldestMicros() < beforeMicros) {
                 List<Hint> old = page(target, Hint.NO_ID).stream()
                         .takeWhile(hint -> hint.createdMicros() < beforeMicros)

@@ -64,7 +64,6 @@ final class HintDispatcher implements HintReplay.Replays {
 
     private final Settler settler;
     private final HintLimits limits;
-    private final long windowMicros;
     private final HintBook book;
     private final Throttle throttle;
     private final Job looks;
@@ -82,7 +81,6 @@ final class HintDispatcher implements HintReplay.Replays {
             Scheduler scheduler,
             Settler settler,
             HintLimits limits,
-            long windowMicros,
             HintBook book) {
         this.handoff = handoff;
         this.self = handoff.self;
@@ -92,7 +90,6 @@ final class HintDispatcher implements HintReplay.Replays {
         this.clock = handoff.clock;
         this.settler = settler;
         this.limits = limits;
-        this.windowMicros = windowMicros;
         this.book = book;
         throttle = new Throttle(clock, limits.replayBytesPerSecond());
         looks = scheduler.job(Lane.HINT, "replaying hints", LOOK_NANOS, this::look);
@@ -114,7 +111,7 @@ final class HintDispatcher implements HintReplay.Replays {
         }
 
         try {
-            book.expire(clock.wallMicros() - windowMicros);
+            book.expire(target -> clock.wallMicros() - handoff.windowMicros(target));
             book.kept()
                     .keySet()
                     .forEach(target -> replays.computeIfAbsent(target, absent -> new HintReplay(absent, book, this)));
@@ -391,7 +388,8 @@ final class HintDispatcher implements HintReplay.Replays {
 
     /** How long a hint may still arrive. Later it could bring back what was deleted and forgotten since. */
     private long leftNanos(Hint hint) {
-        return TimeUnit.MICROSECONDS.toNanos(hint.createdMicros() + windowMicros - clock.wallMicros());
+        return TimeUnit.MICROSECONDS.toNanos(
+                hint.createdMicros() + handoff.windowMicros(hint.target()) - clock.wallMicros());
     }
 
     /** What the store refuses is tried again at a later look. */

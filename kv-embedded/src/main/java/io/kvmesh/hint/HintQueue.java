@@ -130,7 +130,12 @@ final class HintQueue {
         return Job.WHEN_ASKED;
     }
 
-    private void write(List<Waiting> batch, HintBook to) {
+    private void write(List<Waiting> all, HintBook to) {
+        refuse(
+                all.stream().filter(entry -> to.refuses(entry.hint())).toList(),
+                "too many writes wait here for their replicas");
+        List<Waiting> batch =
+                all.stream().filter(entry -> !to.refuses(entry.hint())).toList();
         if (to.bytes() > limits.bytesMax()) {
             refuse(batch, "hints for all members take more than " + limits.bytesMax() + " bytes");
             return;

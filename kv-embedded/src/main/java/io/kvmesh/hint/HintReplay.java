@@ -197,10 +197,12 @@ final class HintReplay {
         }
         targetWasAlive = alive;
         Pass before = last;
+        boolean hasRecipients = alive || target.equals(Hint.ALL_REPLICAS);
         boolean isDue = before == null
                 || before.view.ring() != view.ring()
                 || before.view.otherRing() != view.otherRing()
-                || ((alive || before.owedToOthers || replays.hasLeft()) && replays.nowNanos() - notBeforeNanos >= 0);
+                || ((hasRecipients || before.owedToOthers || replays.hasLeft())
+                        && replays.nowNanos() - notBeforeNanos >= 0);
         if (present == null && isDue) {
             present = new Pass(view);
         }

@@ -59,6 +59,9 @@ public final class HintedHandoff {
     /** If all of so many members behind the replicas are down, whoever wants a hint kept keeps it. */
     static final int HOLDERS_MAX = 8;
 
+    /** See {@link Hint#ALL_REPLICAS}. */
+    public static final NodeId ALL_REPLICAS = Hint.ALL_REPLICAS;
+
     /** Between two tries to open the store. */
     static final long OPEN_AGAIN_NANOS = TimeUnit.SECONDS.toNanos(10);
 
@@ -84,6 +87,7 @@ public final class HintedHandoff {
     private volatile @Nullable String problem;
     private volatile @Nullable HintDispatcher dispatcher;
     private volatile boolean leaving;
+    private volatile long onlyCopyWindowMicros;
 
     // Only on the hint lane:
 
@@ -239,9 +243,37 @@ public final class HintedHandoff {
                 : Optional.of("it has left the ring, and still has " + count + " hints to hand on to a member of it");
     }
 
-    /** This member alone, for a write that can reach no other; none if it keeps no hints. */
-    public StandIns ownStandIn() {
-        return isOn() && !hasLeft() ? StandIns.only(self) : StandIns.NONE;
+    /** Whether {@link #keepOnlyCopy} can succeed. */
+    public boolean keepsOnlyCopies() {
+        return isOn() && !hasLeft();
+    }
+
+    /**
+     * Keeps a write with siblings that no replica has. Unlike other hints it is never dropped for newer ones, and lasts
+     * for as long as no replica can have forgotten a later removal. The write is told as of a stand-in.
+     */
+    public void keepOnlyCopy(MapDescriptor map, Key key, Cell cell, MissedWrite.Write write) {
+        keep(Hint.ALL_REPLICAS, map, key, cell, true, new HintListener() {
+            @Override
+            public void onKept() {
+                write.onStandIn(Hint.ALL_REPLICAS, self);
+            }
+
+            @Override
+            public void onNotKept(String reason) {
+                write.onNoStandIn(Hint.ALL_REPLICAS, null, reason);
+            }
+        });
+    }
+
+    /** How old a hint of {@link #keepOnlyCopy} may grow. Called before {@link #start}. */
+    public HintedHandoff keepingOnlyCopiesFor(long micros) {
+        onlyCopyWindowMicros = micros;
+        return this;
+    }
+
+    long windowMicros(NodeId target) {
+        return target.equals(Hint.ALL_REPLICAS) ? Math.max(onlyCopyWindowMicros, windowMicros) : windowMicros;
     }
 
     /** The members that may stand in for replicas of a partition at this level; none if no hints are kept. */
@@ -324,7 +356,7 @@ public final class HintedHandoff {
     }
 
     private void keep(Hint hint, HintListener listener) {
-        if (clock.wallMicros() - hint.createdMicros() < windowMicros) {
+        if (clock.wallMicros() - hint.createdMicros() < windowMicros(hint.target())) {
             queue.offer(hint, listener);
         } else {
             counters.expired.increment();
@@ -418,8 +450,7 @@ public final class HintedHandoff {
         problem = null;
         book = opened;
         queue.use(opened);
-        HintDispatcher started =
-                new HintDispatcher(this, engine, replica, scheduler, settler, limits, windowMicros, opened);
+        HintDispatcher started = new HintDispatcher(this, engine, replica, scheduler, settler, limits, opened);
         dispatcher = started;
         started.start();
         return Job.WHEN_ASKED;

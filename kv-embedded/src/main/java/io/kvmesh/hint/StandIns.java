@@ -53,11 +53,6 @@ public final class StandIns {
                 List.copyOf(members), List.copyOf(givenUp), inPlace ? view : null, level == ConsistencyLevel.ANY);
     }
 
-    /** One member, which keeps a write for all replicas. */
-    static StandIns only(NodeId member) {
-        return new StandIns(List.of(member), List.of(), null, true);
-    }
-
     public boolean isEmpty() {
         return members.isEmpty();
     }

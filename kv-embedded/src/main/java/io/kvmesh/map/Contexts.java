@@ -49,7 +49,7 @@ final class Contexts {
             Dot dot = new Dot(new Actor(new NodeId(in.readLong()), in.readLong()), in.readLong(), in.readLong());
             boolean isInOrder =
                     vector.isEmpty() || vector.get(vector.size() - 1).actor().compareTo(dot.actor()) < 0;
-            if (!isInOrder || dot.timestampMicros() <= 0 || dot.count() <= 0) {
+            if (!isInOrder || dot.timestampMicros() <= 0) {
                 throw refused(map, key, "was not made by a read");
             }
             vector.add(dot);

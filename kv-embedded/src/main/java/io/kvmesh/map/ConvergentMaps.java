@@ -3,10 +3,14 @@ package io.kvmesh.map;
 import io.kvmesh.api.Context;
 import io.kvmesh.api.ConvergentMap;
 import io.kvmesh.api.CounterMap;
+import io.kvmesh.api.EntryListener;
 import io.kvmesh.api.FieldMap;
+import io.kvmesh.api.KeyRange;
+import io.kvmesh.api.KvWatch;
 import io.kvmesh.api.SetMap;
 import io.kvmesh.api.SiblingMap;
 import io.kvmesh.api.Siblings;
+import io.kvmesh.api.WatchOptions;
 import io.kvmesh.model.Key;
 import java.util.Map;
 import java.util.Set;
@@ -84,6 +88,16 @@ public final class ConvergentMaps {
         public void remove(K key, Context seen) {
             access.remove(state.key(key), seen);
         }
+
+        @Override
+        public KvWatch watch(KeyRange<K> range, WatchOptions options, EntryListener<K, Siblings<V>> listener) {
+            return access.watchCells(access.watches().keysIn(range), options, new SiblingEvents<>(access, listener));
+        }
+
+        @Override
+        public KvWatch watch(K key, WatchOptions options, EntryListener<K, Siblings<V>> listener) {
+            return access.watchCells(access.watches().keysOf(key), options, new SiblingEvents<>(access, listener));
+        }
     }
 
     private static final class OfCounters<K, N> extends View<K, N, Long> implements CounterMap<K> {
@@ -94,6 +108,11 @@ public final class ConvergentMaps {
         @Override
         public void add(K key, long delta) {
             access.add(state.key(key), delta);
+        }
+
+        @Override
+        public void remove(K key) {
+            access.reset(state.key(key));
         }
 
         @Override

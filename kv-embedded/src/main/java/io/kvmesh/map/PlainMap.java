@@ -409,7 +409,7 @@ public final class PlainMap<K, V> {
         return (OrderedScan<K, V>) (range.cursor() == null ? scan : scan.after(range.cursor()));
     }
 
-    private KeyRange<K> keysOf(Range range, Function<String, @Nullable Object> keyOfText) {
+    KeyRange<K> keysOf(Range range, Function<String, @Nullable Object> keyOfText) {
         if (range.prefix() == null) {
             return new KeyRange<>(
                     range.from() == null ? null : typedKey(keyOfText.apply(range.from())),

@@ -3,7 +3,10 @@ package io.kvmesh.map;
 import io.kvmesh.api.CodecException;
 import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.Context;
+import io.kvmesh.api.EntryListener;
 import io.kvmesh.api.KvException;
+import io.kvmesh.api.KvWatch;
+import io.kvmesh.api.WatchOptions;
 import io.kvmesh.codec.PlainValues;
 import io.kvmesh.coordinator.SiblingLevel;
 import io.kvmesh.map.PlainMap.Range;
@@ -13,6 +16,7 @@ import io.kvmesh.model.Key;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.SiblingKind;
 import io.kvmesh.model.SiblingState;
+import io.kvmesh.watch.WatchedKeys;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -144,6 +148,10 @@ public final class PlainSiblingMap<K, N, V> {
         return forms.plainKey(typed);
     }
 
+    public Object plainKeyOf(Key key) {
+        return plainKey(access.state().decodeKey(key));
+    }
+
     /** See {@link PlainMap#key}. */
     public Key key(@Nullable Object plain) {
         return forms.key(plain);
@@ -151,25 +159,26 @@ public final class PlainSiblingMap<K, N, V> {
 
     /** @param room see {@link PlainMap#entryOf} */
     public Entry get(Key key, LongConsumer room) {
-        Entry entry = entryOf(key, access.readCell(key), room);
+        Cell cell = access.readCell(key);
+        Entry entry = entryOf(key, cell, access.stateOf(cell), room);
         access.countIfConflict(kind() == SiblingKind.SIBLINGS ? entry.items().size() : 0);
         return entry;
     }
 
-    /** Decodes what {@link #page} has found. */
+    /** Decodes what a page or a watch has found, also if it has expired since. */
     public Entry entryOf(Stored stored, LongConsumer room) {
-        return entryOf(stored.key(), stored.cell(), room);
+        return entryOf(
+                stored.key(), stored.cell(), SiblingState.decode(stored.cell().value()), room);
     }
 
-    private Entry entryOf(Key key, @Nullable Cell cell, LongConsumer room) {
-        SiblingState read = access.stateOf(cell);
+    private Entry entryOf(Key key, @Nullable Cell cell, SiblingState read, LongConsumer room) {
         List<SiblingState.Item> shown = switch (kind()) {
             case SIBLINGS -> access.distinctValues(read);
             case COUNTER -> read.items();
             case SET, FIELDS -> List.copyOf(access.byName(read, item -> item).values());
         };
         return new Entry(
-                plainKey(access.state().decodeKey(key)),
+                plainKeyOf(key),
                 shown.stream().map(item -> plainItem(item, room)).toList(),
                 kind() == SiblingKind.COUNTER ? read.sum() : 0,
                 access.contextOf(key, read),
@@ -197,6 +206,23 @@ public final class PlainSiblingMap<K, N, V> {
         return new Item(name, value, item.actor().member().toString(), item.timestampMicros(), clock);
     }
 
+    /** Throws as a write of this value would. */
+    public void checkValue(@Nullable Object value) {
+        requireKind("put a value", SiblingKind.SIBLINGS, SiblingKind.FIELDS);
+        forms.encode(value);
+    }
+
+    /** Throws as a write of this element or field would. */
+    public void checkName(@Nullable Object name) {
+        requireKind("name an element or field", SiblingKind.SET, SiblingKind.FIELDS);
+        typedName(name);
+    }
+
+    /** Throws if the context is not one of this key. */
+    public void checkContext(Key key, Context seen) {
+        access.vectorOf(key, seen);
+    }
+
     /** Only for siblings. */
     public void put(Key key, @Nullable Object value, Context seen) {
         requireKind("put a value", SiblingKind.SIBLINGS);
@@ -213,6 +239,12 @@ public final class PlainSiblingMap<K, N, V> {
     public void add(Key key, long delta) {
         requireKind("add a number", SiblingKind.COUNTER);
         access.add(key, delta);
+    }
+
+    /** Only for counters: see {@link io.kvmesh.api.CounterMap#remove}. */
+    public void reset(Key key) {
+        requireKind("reset a counter", SiblingKind.COUNTER);
+        access.reset(key);
     }
 
     /** Only for sets. */
@@ -285,6 +317,24 @@ public final class PlainSiblingMap<K, N, V> {
             }
         }
         return page;
+    }
+
+    /**
+     * Watches a range, as {@link io.kvmesh.api.SiblingMap#watch} does. {@link #entryOf} decodes its cells.
+     *
+     * @param range its order and cursor do not matter
+     */
+    public KvWatch watchStored(
+            Range range,
+            Function<String, @Nullable Object> keyOfText,
+            WatchOptions options,
+            EntryListener<Key, Cell> listener) {
+        return access.watchCells(access.watches().keysIn(forms.keysOf(range, keyOfText)), options, listener);
+    }
+
+    /** The same for one key. */
+    public KvWatch watchStored(Key key, WatchOptions options, EntryListener<Key, Cell> listener) {
+        return access.watchCells(WatchedKeys.of(key), options, listener);
     }
 
     /** The cursor of the keys behind this one. */

@@ -2,10 +2,13 @@ package io.kvmesh.map;
 
 import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.Context;
+import io.kvmesh.api.EntryListener;
 import io.kvmesh.api.KvException;
+import io.kvmesh.api.KvWatch;
 import io.kvmesh.api.ReadTimeoutException;
 import io.kvmesh.api.Siblings;
 import io.kvmesh.api.UnavailableException;
+import io.kvmesh.api.WatchOptions;
 import io.kvmesh.coordinator.Coordinator.Quorum;
 import io.kvmesh.coordinator.MapScan;
 import io.kvmesh.coordinator.MapScan.Found;
@@ -20,6 +23,7 @@ import io.kvmesh.model.SiblingChange;
 import io.kvmesh.model.SiblingKind;
 import io.kvmesh.model.SiblingState;
 import io.kvmesh.model.SiblingState.Item;
+import io.kvmesh.watch.WatchedKeys;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
@@ -128,12 +132,25 @@ public record SiblingAccess<K, N, V>(
         }
     }
 
-    private List<Dot> vectorOf(Key key, Context seen) {
+    List<Dot> vectorOf(Key key, Context seen) {
         return Contexts.vectorOf(state.descriptor(), key, Objects.requireNonNull(seen, "seen"));
     }
 
     void add(Key key, long delta) {
         write(key, SiblingChange.add(delta), null);
+    }
+
+    void reset(Key key) {
+        Cell read = readCell(key);
+        if (read != null && !read.isTombstone()) {
+            reset(key, read);
+        }
+    }
+
+    /** Waits for all living replicas, since one that adds before it has the reset keeps its own subtotal. */
+    private void reset(Key key, Cell read) {
+        SiblingLevel level = writeLevel.isLenient() ? SiblingLevel.lenient(ConsistencyLevel.ALL) : writeLevel;
+        with(readLevel, level).write(key, SiblingChange.reset(), read);
     }
 
     void addElement(Key key, N element) {
@@ -186,18 +203,29 @@ public record SiblingAccess<K, N, V>(
         }
     }
 
+    MapWatches<K> watches() {
+        return new MapWatches<>(
+                state,
+                readLevel.level(),
+                (key, listener) -> coordinator.readAsync(state.descriptor(), key, readLevel, listener));
+    }
+
+    /** Watches without decoding. A cell without items is no previous value. */
+    KvWatch watchCells(WatchedKeys keys, WatchOptions options, EntryListener<Key, Cell> listener) {
+        return watches().watch(keys, options, key -> key, cell -> SiblingCells.isRemoval(cell) ? null : cell, listener);
+    }
+
     Stream<K> keys() {
         Iterator<K> keys = walk(found -> state.decodeKey(found.key()));
         return StreamSupport.stream(
                 Spliterators.spliteratorUnknownSize(keys, Spliterator.DISTINCT | Spliterator.NONNULL), false);
     }
 
-    /** A counter gets a tombstone, because the subtotals in its base have no dots that a context could cover. */
     void clear() {
         for (Iterator<Found> all = walk(found -> found); all.hasNext(); ) {
             Found found = all.next();
             if (codec.kind() == SiblingKind.COUNTER) {
-                write(found.key(), SiblingChange.erase(), found.cell());
+                reset(found.key(), found.cell());
             } else {
                 write(found.key(), SiblingChange.remove(stateOf(found.cell()).vector()), null);
             }

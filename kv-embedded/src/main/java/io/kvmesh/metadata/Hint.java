@@ -26,6 +26,12 @@ public record Hint(
         long createdMicros,
         boolean decided,
         boolean hasSiblings) {
+    /**
+     * The target of a hint that is the only copy of an acknowledged write. It is no member, so the hint goes to all
+     * replicas of its key.
+     */
+    public static final NodeId ALL_REPLICAS = new NodeId(0);
+
     /** With so many of the latest hints of its key a hint with siblings is compared. */
     public static final int SIBLINGS_COMPARED_MAX = 8;
 

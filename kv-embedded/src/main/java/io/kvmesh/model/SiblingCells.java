@@ -55,12 +55,6 @@ public final class SiblingCells {
                 : above(Version.of(base), state.encode(), untilMicros);
     }
 
-    /** A tombstone that wins over a cell. */
-    public static Cell erased(@Nullable Cell base, Version fresh) {
-        long micros = Math.max(fresh.timestampMicros(), evenAbove(Version.of(base)));
-        return Cell.tombstone(new Version(micros, fresh.origin()));
-    }
-
     /** The state that a reader sees at a wall time: an empty one if the cell is absent, a tombstone or expired. */
     public static SiblingState stateOf(@Nullable Cell cell, SiblingKind kind, long nowMicros) {
         return cell == null || !cell.isLive(nowMicros)

@@ -18,8 +18,8 @@ public final class SiblingChange {
         PUT_NAMED(3),
         /** Removes the items of an element or field. */
         REMOVE_NAMED(4),
-        /** Replaces the cell with a tombstone. For a cell whose timestamp lies beyond a partition tombstone. */
-        ERASE(5);
+        /** Removes all that was added to a counter up to now. */
+        RESET(5);
 
         private final int code;
 
@@ -68,8 +68,8 @@ public final class SiblingChange {
         return new SiblingChange(Action.REMOVE_NAMED, name, NONE, 0, List.of());
     }
 
-    public static SiblingChange erase() {
-        return new SiblingChange(Action.ERASE, NONE, NONE, 0, List.of());
+    public static SiblingChange reset() {
+        return new SiblingChange(Action.RESET, NONE, NONE, 0, List.of());
     }
 
     public Action action() {

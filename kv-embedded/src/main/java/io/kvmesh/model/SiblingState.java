@@ -295,9 +295,20 @@ public final class SiblingState {
             }
             case REMOVE_NAMED -> remove(next, item -> Arrays.equals(item.name, change.name()), micros);
             case REMOVE -> {}
-            case ERASE -> throw new IllegalStateException("a tombstone is no state");
+            case RESET -> {
+                return reset(micros);
+            }
         }
         return tidied(sinceMicros, prunedMicros, base, next);
+    }
+
+    /** The base has no dots that a vector could cover. So a reset prunes all subtotals, into a base of zero. */
+    private SiblingState reset(long nowMicros) {
+        long untilMicros = nowMicros;
+        for (Entry entry : entries) {
+            untilMicros = Math.max(untilMicros, entry.last.timestampMicros());
+        }
+        return new SiblingState(kind, sinceMicros, untilMicros, 0, List.of());
     }
 
     /** Raises an entry to a dot of a context, also for a write that has not arrived here yet. */

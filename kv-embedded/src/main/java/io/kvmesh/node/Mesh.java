@@ -205,17 +205,18 @@ final class Mesh implements Membership.Listener {
         long graceMicros = TimeUnit.NANOSECONDS.toMicros(config.gcGrace().toNanos()) - HybridClock.AHEAD_MICROS_MAX;
         long windowMicros = TimeUnit.NANOSECONDS.toMicros(config.hintWindow().toNanos());
         return new HintedHandoff(
-                engine.nodeId(),
-                engine,
-                messenger,
-                this::view,
-                stamps,
-                replica,
-                environment.clock(),
-                environment.scheduler(),
-                () -> environment.hintStores().open(config.directory()),
-                Math.max(0, Math.min(windowMicros, graceMicros)),
-                HintLimits.DEFAULT);
+                        engine.nodeId(),
+                        engine,
+                        messenger,
+                        this::view,
+                        stamps,
+                        replica,
+                        environment.clock(),
+                        environment.scheduler(),
+                        () -> environment.hintStores().open(config.directory()),
+                        Math.max(0, Math.min(windowMicros, graceMicros)),
+                        HintLimits.DEFAULT)
+                .keepingOnlyCopiesFor(graceMicros);
     }
 
     /** The comparison with other replicas, which lets merges forget deletions, and the answers to theirs. */

@@ -17,7 +17,7 @@ public final class SiblingMessages {
     private static final int CELL_CODE = 0;
     private static final int WRITE_CODE = 1;
     private static final int DOT_BYTES = 4 * Long.BYTES;
-    private static final int WRITE_HEADER_BYTES = 4 + 2 * Long.BYTES + 3 * Integer.BYTES;
+    private static final int WRITE_HEADER_BYTES = 4 + 3 * Long.BYTES + 3 * Integer.BYTES;
 
     private SiblingMessages() {}
 
@@ -42,12 +42,11 @@ public final class SiblingMessages {
                 + (read == null ? 0 : ReplicaMessages.cellBytes(read));
     }
 
-    /** A write to which the replica is to give a dot. */
-    public static void putWrite(ByteWriter to, SiblingWrite write) {
+    /** A write to which the replica is to give a dot, behind a random number that identifies the request. */
+    public static void putWrite(ByteWriter to, long requestId, SiblingWrite write) {
         SiblingChange change = write.change();
-        to.putByte(WRITE_CODE)
-                .putByte(write.kind().code())
-                .putByte(change.action().code());
+        to.putByte(WRITE_CODE).putLong(requestId);
+        to.putByte(write.kind().code()).putByte(change.action().code());
         to.putLong(write.timeToLiveMicros()).putLong(change.delta());
         to.putSizedBytes(change.name()).putSizedBytes(change.value());
         to.putInt(change.context().size());
@@ -71,6 +70,7 @@ public final class SiblingMessages {
         return code == CELL_CODE;
     }
 
+    /** Reads what follows the identity of the request. */
     static SiblingWrite readWrite(ByteReader from) {
         SiblingKind kind = SiblingKind.ofCode(from.readUnsignedByte());
         SiblingChange.Action action = actionOf(from.readUnsignedByte());

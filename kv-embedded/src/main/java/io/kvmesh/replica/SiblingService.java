@@ -21,6 +21,8 @@ import io.kvmesh.storage.WriteCallback;
 import io.kvmesh.transport.InboundRequest;
 import io.kvmesh.transport.Messenger;
 import io.kvmesh.transport.Verb;
+import java.util.LinkedHashSet;
+import java.util.Set;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -31,11 +33,17 @@ import org.jspecify.annotations.Nullable;
  * the ring's fence but not the acceptor: these maps have no ballots, so no promise or floor concerns them.
  */
 public final class SiblingService {
+    /** A duplicate of a frame follows it within far fewer forwarded writes. */
+    private static final int REQUESTS_REMEMBERED_MAX = 32_768;
+
     private final StorageEngine engine;
     private final RingFence fence;
     private final HybridClock clock;
     private final Scheduler scheduler;
     private final SiblingActors actors;
+
+    /** The identities of the latest forwarded writes, oldest first. Guarded by its own monitor. */
+    private final Set<Long> requests = new LinkedHashSet<>();
 
     /** Learns what became of a write. One method is called once, perhaps under the key's lock; it must not block. */
     public interface Listener {
@@ -104,18 +112,31 @@ public final class SiblingService {
 
     private void onRequest(InboundRequest request, ByteReader payload) {
         Head head = ReplicaMessages.readHead(payload);
-        Runnable work;
-        if (SiblingMessages.isCell(payload)) {
-            Cell cell = ReplicaMessages.readCell(payload);
-            work = () -> join(head, cell, new RemoteListener(request, head.epoch(), fence, false));
-        } else {
-            SiblingWrite write = SiblingMessages.readWrite(payload);
-            Listener listener = new RemoteListener(request, head.epoch(), fence, true);
-            work = () -> write(head.epoch(), head.map(), head.key(), write, listener);
-        }
         if (!Replies.isServed(engine, request, head.of())) {
             return;
         }
+        if (SiblingMessages.isCell(payload)) {
+            Cell cell = ReplicaMessages.readCell(payload);
+            run(request, head, () -> join(head, cell, new RemoteListener(request, head.epoch(), fence, false)));
+        } else if (isFirstArrival(payload.readLong())) {
+            SiblingWrite write = SiblingMessages.readWrite(payload);
+            Listener listener = new RemoteListener(request, head.epoch(), fence, true);
+            run(request, head, () -> write(head.epoch(), head.map(), head.key(), write, listener));
+        }
+    }
+
+    /** The transport may duplicate a frame, and a second dot would make the write take effect twice. */
+    private boolean isFirstArrival(long requestId) {
+        synchronized (requests) {
+            boolean isFirst = requests.add(requestId);
+            if (requests.size() > REQUESTS_REMEMBERED_MAX) {
+                requests.remove(requests.iterator().next());
+            }
+            return isFirst;
+        }
+    }
+
+    private void run(InboundRequest request, Head head, Runnable work) {
         if (isResident(head)) {
             work.run();
         } else if (!scheduler.offer(Lane.READ, () -> runUnlessExpired(request, work))) {

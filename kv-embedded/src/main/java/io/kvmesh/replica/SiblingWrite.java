@@ -5,7 +5,6 @@ import io.kvmesh.model.Actor;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Dot;
 import io.kvmesh.model.HybridClock;
-import io.kvmesh.model.NodeId;
 import io.kvmesh.model.SiblingCells;
 import io.kvmesh.model.SiblingChange;
 import io.kvmesh.model.SiblingKind;
@@ -47,11 +46,7 @@ public record SiblingWrite(
      */
     public Cell applyTo(@Nullable Cell present, Author author, HybridClock clock) {
         Cell base = read == null ? present : SiblingCells.join(present, read);
-        NodeId member = author.actor().member();
-        Version fresh = new Version(clock.nextForOthers(true), member);
-        if (change.action() == SiblingChange.Action.ERASE) {
-            return SiblingCells.erased(base, fresh);
-        }
+        Version fresh = new Version(clock.nextForOthers(true), author.actor().member());
         long nowMicros = clock.nowMicros();
         SiblingState before = SiblingCells.stateOf(base, kind, nowMicros);
         requireContextOfRead(before, nowMicros);

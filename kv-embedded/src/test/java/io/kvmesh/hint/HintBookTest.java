@@ -56,7 +56,7 @@ class HintBookTest {
         HintBook book = open(HintLimits.DEFAULT);
         book.add(hints(TARGET, 600));
         book.add(hints(OTHER, 2));
-        book.expire(501);
+        book.expire(target -> 501);
         assertThat(book.kept().get(TARGET)).isEqualTo(new Kept(100, 100 * HINT_BYTES, 501));
         assertThat(book.kept()).doesNotContainKey(OTHER);
         assertThat(counters.expired.sum()).isEqualTo(502);
@@ -71,13 +71,13 @@ class HintBookTest {
         HintBook book = new HintBook(store, Hints.limits(3, 1 << 20), counters);
         book.add(hints(TARGET, 3));
         store.failsAfterRemoval = true;
-        assertThatThrownBy(() -> book.expire(3)).isInstanceOf(HintStoreException.class);
+        assertThatThrownBy(() -> book.expire(target -> 3)).isInstanceOf(HintStoreException.class);
         store.mend();
-        book.expire(3);
+        book.expire(target -> 3);
         assertThat(book.kept().get(TARGET)).isEqualTo(new Kept(1, HINT_BYTES, 3));
 
         store.failsAfterRemoval = true;
-        assertThatThrownBy(() -> book.expire(4)).isInstanceOf(HintStoreException.class);
+        assertThatThrownBy(() -> book.expire(target -> 4)).isInstanceOf(HintStoreException.class);
         store.mend();
         book.add(hints(TARGET, 3));
         assertThat(created(book.page(TARGET, Hint.NO_ID))).containsExactly(1L, 2L, 3L);

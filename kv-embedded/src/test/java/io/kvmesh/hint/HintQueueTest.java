@@ -105,6 +105,17 @@ class HintQueueTest {
     }
 
     @Test
+    void theOnlyCopyOfAWriteIsRefusedInsteadOfDroppingAnother() {
+        queue.use(book());
+        for (int i = 1; i <= 3; i++) {
+            offer(Hint.of(Hint.ALL_REPLICAS, Hints.MAP, Key.of(i, new byte[1]), cell(500), i, true));
+            lane.runAll();
+        }
+        assertThat(told).containsExactly("kept 1", "kept 2", "not 3: too many writes wait here for their replicas");
+        assertThat(counters.dropped.sum()).isZero();
+    }
+
+    @Test
     void onceShutItRefusesWhatWaitsAndWhatComesUntilItIsUsedAgain() {
         offer(hint(TARGET, 1));
         queue.shut("no store");

@@ -159,6 +159,19 @@ class SiblingStateTest {
     }
 
     @Test
+    void afterAResetOnlyAnActorThatMissedItKeepsItsSubtotal() {
+        SiblingState before = NO_COUNT.apply(SiblingChange.add(1), C, 5)
+                .prune(8)
+                .apply(SiblingChange.add(20), A, 10)
+                .apply(SiblingChange.add(300), B, 90);
+        SiblingState after = before.apply(SiblingChange.reset(), A, 50).apply(SiblingChange.add(4_000), A, 60);
+
+        assertThat(after.join(before).sum()).isEqualTo(4_000);
+        assertThat(after.join(before.apply(SiblingChange.add(50_000), B, 100)).sum())
+                .isEqualTo(54_300);
+    }
+
+    @Test
     void aCellThatHadExpiredBeforeTheKeyWasWrittenAgainStaysGone() {
         Cell expired = cell(put(NO_SIBLINGS, "old", List.of(), A, 10), 10, 50);
         SiblingState again = put(SiblingCells.stateOf(expired, SiblingKind.SIBLINGS, 60), "new", List.of(), B, 60);

@@ -16,6 +16,7 @@ import io.kvmesh.api.SiblingMap;
 import io.kvmesh.api.Siblings;
 import io.kvmesh.api.UnavailableException;
 import io.kvmesh.api.WriteTimeoutException;
+import io.kvmesh.testkit.LinkSettings;
 import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.junit.ClusterSettings;
 import io.kvmesh.testkit.junit.KvSim;
@@ -40,7 +41,9 @@ class SiblingAvailabilityTest {
     static final class TwoCopies implements ClusterSettings {
         @Override
         public KvConfig.Builder apply(KvConfig.Builder builder) {
-            return builder.replicationFactor(2).metrics(true);
+            return builder.replicationFactor(2)
+                    .hintWindow(Duration.ofSeconds(10))
+                    .metrics(true);
         }
     }
 
@@ -79,7 +82,7 @@ class SiblingAvailabilityTest {
     }
 
     /** A key of an open map of which member 0 is no replica. */
-    private static String keyOfOthers(SimCluster cluster, String map) {
+    static String keyOfOthers(SimCluster cluster, String map) {
         return IntStream.range(0, 1_000)
                 .mapToObj(i -> "key " + i)
                 .filter(key -> !store(cluster, 0).admin().replicasOf(map, key).contains(id(cluster, 0)))
@@ -213,6 +216,7 @@ class SiblingAvailabilityTest {
         counts.add(key, 4_000);
         carts.put(key, "detached", first);
         counts(cluster, 1).add(key, 50_000);
+        // Longer than ordinary hints are kept.
         cluster.runFor(Duration.ofSeconds(15));
         carts.put(key, "also detached", first);
         assertThatThrownBy(() -> carts.get(key)).isInstanceOf(UnavailableException.class);
@@ -220,9 +224,71 @@ class SiblingAvailabilityTest {
                 .isEqualTo(4);
 
         heal(cluster);
-        cluster.runFor(Duration.ofSeconds(5));
+        cluster.runUntil(
+                "the hints are delivered",
+                () -> store(cluster, 0).admin().hints().targets().isEmpty(),
+                Duration.ofMinutes(1));
         assertThat(counts.get(key)).isEqualTo(54_321);
         assertThat(carts.get(key).values()).containsExactly("detached", "also detached");
+    }
+
+    @Tag("slow")
+    @KvSim(members = 3, seeds = 1, settings = TwoCopies.class)
+    void aWriteThatReachedNoReplicaOutlastsARestartAndALeave(SimCluster cluster) {
+        SiblingMap<String, String> carts = carts(cluster, 0);
+        String key = keyOfOthers(cluster, "carts");
+        cluster.network().isolate(0);
+        carts.put(key, "detached", Context.NONE);
+
+        cluster.member(0).losePower();
+        cluster.member(0).start();
+        cluster.runFor(Duration.ofSeconds(15));
+        heal(cluster);
+        store(cluster, 0).admin().leave();
+        cluster.runFor(Duration.ofSeconds(30));
+        cluster.member(0).stop();
+
+        assertThat(carts(cluster, 1).get(key).values()).containsExactly("detached");
+    }
+
+    @Tag("slow")
+    @KvSim(members = 3, seeds = 1, settings = TwoCopies.class)
+    void aForwardedWriteWithoutAReplyIsRepeatedUnlessItAdds(SimCluster cluster) {
+        CounterMap<String> counts = counts(cluster, 0);
+        SiblingMap<String, String> carts = carts(cluster, 0);
+        String key = keyOfOthers(cluster, "counts");
+        counts.add(key, 1);
+        carts.put(key, "first", Context.NONE);
+        Context first = carts.get(key).context();
+        cluster.network().use(LinkSettings.RELIABLE.withDelay(Duration.ofMillis(50), Duration.ofMillis(50)));
+
+        cluster.run("put", () -> carts.put(key, "second", first));
+        cluster.run(
+                "add", () -> assertThatThrownBy(() -> counts.add(key, 20)).isInstanceOf(WriteTimeoutException.class));
+        // The reads that find a replica have returned, and the writes are on their way.
+        cluster.runFor(Duration.ofMillis(125));
+        cluster.network().cutOneWay(1, 0);
+        cluster.network().cutOneWay(2, 0);
+        cluster.join(Duration.ofSeconds(10));
+        heal(cluster);
+        cluster.runFor(Duration.ofSeconds(20));
+
+        assertThat(WatchesTest.metric(cluster, 0, "sibling_writes_repeated_total"))
+                .isEqualTo(1);
+        assertThat(carts.get(key).values()).containsExactly("second");
+        assertThat(counts.get(key)).isEqualTo(21);
+    }
+
+    @KvSim(members = 3, seeds = 1, settings = TwoCopies.class)
+    void aForwardedAdditionCountsOnceIfItsFrameIsDuplicated(SimCluster cluster) {
+        CounterMap<String> counts = counts(cluster, 0);
+        String key = keyOfOthers(cluster, "counts");
+        cluster.network().use(LinkSettings.RELIABLE.withDuplication(0.5));
+
+        IntStream.range(0, 20).forEach(i -> counts.add(key, 1));
+        cluster.runFor(Duration.ofSeconds(1));
+
+        assertThat(counts.get(key)).isEqualTo(20);
     }
 
     @Tag("slow")
