@@ -20,6 +20,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiConsumer;
+import java.util.function.IntPredicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -48,6 +49,7 @@ final class ChangeFeed {
     private final StorageEngine engine;
     private final MapRules rules;
     private final Sweeper sweeper;
+    private final IntPredicate isGaining;
     private final BiConsumer<ChangeFeed, Waiting> onMatch;
     private final NoticeLog log = new NoticeLog();
     private final Map<Asker, Waiting> waiting = new LinkedHashMap<>();
@@ -92,6 +94,7 @@ final class ChangeFeed {
             long run,
             StorageEngine engine,
             Sweeper sweeper,
+            IntPredicate isGaining,
             long nowNanos,
             BiConsumer<ChangeFeed, Waiting> onMatch) {
         this.askedNanos = nowNanos;
@@ -100,6 +103,7 @@ final class ChangeFeed {
         this.engine = engine;
         this.rules = engine.rules(map.id());
         this.sweeper = sweeper;
+        this.isGaining = isGaining;
         this.onMatch = onMatch;
     }
 
@@ -393,6 +397,12 @@ final class ChangeFeed {
             return withPrevious;
         }
 
+        /** The engine then leaves out the copies that bring nothing new. */
+        @Override
+        public boolean needsPresentInBatches() {
+            return true;
+        }
+
         @Override
         public void after(Key key, @Nullable Cell present, Cell stored, boolean isCopy) {
             Version newest = newestVersion(key);
@@ -404,6 +414,7 @@ final class ChangeFeed {
             int flags = (newest.equals(stored.version()) ? Notice.VOTE : 0)
                     | (hasPrevious ? Notice.HAS_PREVIOUS : 0)
                     | (isCopy ? Notice.COPY : 0)
+                    | (isCopy && isGaining.test(key.partition()) ? Notice.STREAMED : 0)
                     | (stored.writtenVersion().equals(stored.version()) ? 0 : Notice.RENEWAL);
             onStored(key, stored, flags, hasPrevious ? present : null);
         }

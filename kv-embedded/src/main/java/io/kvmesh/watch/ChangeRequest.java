@@ -76,9 +76,10 @@ record ChangeRequest(
         if (notice.is(Notice.EXPIRY)) {
             return subject.wantsExpiry;
         }
+        // Otherwise each join would repeat the map, and each renewal its write.
         long micros = notice.version().timestampMicros();
         return (!notice.is(Notice.COPY) || micros >= copiesSinceMicros)
-                && (!notice.is(Notice.RENEWAL) || micros >= recentMicros);
+                && (!notice.is(Notice.RENEWAL | Notice.STREAMED) || micros >= recentMicros);
     }
 
     byte[] toBytes() {

@@ -138,6 +138,19 @@ final class Delivered {
         }
     }
 
+    /**
+     * Delivers that a quorum has no cell of a key. The version of the dead cell is not remembered: if its write is
+     * still under way, an older write can be acknowledged yet.
+     */
+    void deliverForgotten(Key key, Cell dead) {
+        State last = states.get(key);
+        boolean mayHaveValue = last == null ? !beganEmpty || forgotten != 0 : last.hasValue();
+        if (mayHaveValue) {
+            remember(key, Cell.tombstone(last == null ? Version.NONE : last.version), 0);
+            emit(key, dead, false, last == null ? null : last.cell, false, dead.expiryMicros());
+        }
+    }
+
     /** For a key of which only replicas can tell what the listener had. */
     private void deliverUnknown(Key key, Cell cell, long digest, Before before, long expiredMicros) {
         Cell told = before.cell;

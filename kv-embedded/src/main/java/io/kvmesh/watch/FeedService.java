@@ -2,6 +2,8 @@ package io.kvmesh.watch;
 
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.StoreClosedException;
+import io.kvmesh.coordinator.CoordinatorContext;
+import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.HybridClock;
 import io.kvmesh.model.Key;
@@ -26,6 +28,7 @@ import java.util.TreeMap;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiConsumer;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -52,6 +55,7 @@ final class FeedService {
 
     private final StorageEngine engine;
     private final RingFence fence;
+    private final Supplier<ClusterView> view;
     private final Scheduler scheduler;
     private final Clock clock;
     private final HybridClock hlc;
@@ -63,18 +67,13 @@ final class FeedService {
     private @Nullable Job tending;
     private long lastRun;
 
-    FeedService(
-            StorageEngine engine,
-            RingFence fence,
-            Scheduler scheduler,
-            Clock clock,
-            HybridClock hlc,
-            BiConsumer<NodeId, ChangeReply> replies) {
-        this.engine = engine;
-        this.fence = fence;
-        this.scheduler = scheduler;
-        this.clock = clock;
-        this.hlc = hlc;
+    FeedService(CoordinatorContext context, BiConsumer<NodeId, ChangeReply> replies) {
+        this.engine = context.engine();
+        this.fence = context.replica().fence();
+        this.view = context.view();
+        this.scheduler = context.scheduler();
+        this.clock = context.clock();
+        this.hlc = context.stamps();
         this.replies = replies;
         this.sweeper = new Sweeper("looking for expiring keys", engine, scheduler, clock);
     }
@@ -135,13 +134,20 @@ final class FeedService {
         // The wall clock tells runs apart that a restored backup has given one generation.
         lastRun = Math.max(lastRun + 1, clock.wallMicros());
         long run = (lastRun + engine.generation() * 0x9E3779B97F4A7C15L) << 1 | 1;
-        ChangeFeed feed = new ChangeFeed(map, run, engine, sweeper, clock.monotonicNanos(), this::answerSoon);
+        ChangeFeed feed =
+                new ChangeFeed(map, run, engine, sweeper, this::isGaining, clock.monotonicNanos(), this::answerSoon);
         feeds.put(map.id(), feed);
         if (tending == null) {
             tending = scheduler.job(Lane.READ, "tending change feeds", TEND_NANOS, this::tend);
         }
         tending.runAfter(EXPIRY_LOOK_NANOS);
         return feed;
+    }
+
+    /** For a partition that gets a copy: whether it is not read from this member yet. */
+    private boolean isGaining(int partition) {
+        ClusterView present = view.get();
+        return !present.ring().replicasOf(partition).contains(present.self());
     }
 
     private void answerSoon(ChangeFeed feed, ChangeFeed.Waiting asked) {

@@ -38,6 +38,9 @@ record Notice(
     /** Nothing was stored: the value of this version has expired. */
     static final int EXPIRY = 32;
 
+    /** The copy was streamed to a replica that is gaining its partition. */
+    static final int STREAMED = 64;
+
     static final int VALUE_BYTES_MAX = 16 << 10;
 
     private static final int WITH_CELL = 1;

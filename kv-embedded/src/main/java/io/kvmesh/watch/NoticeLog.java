@@ -62,8 +62,8 @@ final class NoticeLog {
 
     private void dropFirst() {
         Notice notice = get(first);
-        // Renewals and expiries have the timestamps of writes that were noticed in their time.
-        long micros = notice.is(Notice.RENEWAL | Notice.EXPIRY)
+        // These have the timestamps of writes that were noticed in their time.
+        long micros = notice.is(Notice.RENEWAL | Notice.EXPIRY | Notice.STREAMED)
                 ? Long.MAX_VALUE
                 : notice.version().timestampMicros();
         if (first % BLOCK_NOTICES == 0) {

@@ -318,16 +318,19 @@ final class PendingKeys {
         if (!endRead(pending, VOTES_WAIT_MICROS)) {
             return;
         }
-        Cell found = cell != null ? cell : forgottenCell(read);
-        Version version = writtenOf(found);
+        Cell dead = cell == null ? forgottenCell(read) : null;
+        if (dead != null) {
+            delivered.deliverForgotten(pending.key, dead);
+        }
+        Version version = writtenOf(cell);
         Notice expiry = pending.expiry;
         boolean isNoticed = isOrdered ? pending.candidates.floorKey(version) != null : !read.versions.isEmpty();
         // A cell that no notice stands for is either known, or its notices are to come.
-        if (found != null && (isNoticed || (expiry != null && endsInExpiry(found, expiry)))) {
-            deliver(pending, found);
+        if (cell != null && (isNoticed || (expiry != null && endsInExpiry(cell, expiry)))) {
+            deliver(pending, cell);
         }
         boolean isNotOverYet =
-                found != null && found.isLive(context.wallMicros()) && found.expiryMicros() == pending.expiredMicros;
+                cell != null && cell.isLive(context.wallMicros()) && cell.expiryMicros() == pending.expiredMicros;
         if (expiry != null && read.expiredMicros == pending.expiredMicros && !isNotOverYet) {
             expiries--;
             pending.expiredMicros = Cell.NEVER;
@@ -342,7 +345,7 @@ final class PendingKeys {
         continueAfterRead(pending);
     }
 
-    /** A key of which a quorum has no cell: its tombstone, or its expired value, is older than gc grace. */
+    /** For a key of which a quorum has no cell: the tombstone or expired value that it may have had until gc grace. */
     private @Nullable Cell forgottenCell(Read read) {
         Pending pending = read.pending;
         for (int i = read.versions.size() - 1; i >= 0; i--) {
@@ -353,7 +356,9 @@ final class PendingKeys {
             }
         }
         Notice expiry = pending.expiry;
-        return expiry == null || read.expiredMicros == Cell.NEVER ? null : Cell.tombstone(expiry.version());
+        return expiry == null || read.expiredMicros == Cell.NEVER
+                ? null
+                : Cell.expiring(new byte[0], expiry.version(), Math.min(expiry.expiredMicros(), context.wallMicros()));
     }
 
     private void onOlderResult(Read read, Version result) {

@@ -31,17 +31,11 @@ final class Placement {
         /** The partitions for whose quorums the replica counts. */
         final BitSet votes = new BitSet();
 
-        /** The partitions that it stores. */
-        final BitSet holds = new BitSet();
-
-        /** Whether a change of the ring is streaming partitions to it. */
-        boolean isGaining;
-
         boolean isAlive;
 
-        static boolean hasGrown(BitSet before, BitSet now) {
-            BitSet added = (BitSet) now.clone();
-            added.andNot(before);
+        boolean hasMoreVotesThan(Role before) {
+            BitSet added = (BitSet) votes.clone();
+            added.andNot(before.votes);
             return !added.isEmpty();
         }
     }
@@ -65,17 +59,6 @@ final class Placement {
             remote.set(partition, (quorum.bit(self) & quorum.voters()) == 0);
         }
         roles.forEach((node, role) -> role.isAlive = view.isAlive(node));
-        all.stream().forEach(partition -> noteHolders(view, partition));
-    }
-
-    private void noteHolders(ClusterView view, int partition) {
-        for (NodeId holder : view.replicas(partition)) {
-            Role role = roles.get(holder);
-            if (role != null) {
-                role.holds.set(partition);
-                role.isGaining |= !view.ring().replicasOf(partition).contains(holder);
-            }
-        }
     }
 
     private static List<Object> shapeOf(Quorum quorum) {

@@ -192,25 +192,13 @@ final class WatchMachine implements PendingKeys.Context {
             Source source = sources.computeIfAbsent(node, absent -> new Source(node, new Placement.Role()));
             if (!isSame) {
                 source.forgetTimes();
-                onNewRole(source, role);
+            }
+            // The notices of partitions for which a replica did not count were ignored.
+            if (role.hasMoreVotesThan(source.role)) {
+                distrust(source);
             }
             source.role = role;
         });
-    }
-
-    private void onNewRole(Source source, Placement.Role role) {
-        if (Placement.Role.hasGrown(source.role.holds, role.holds)) {
-            leaveOutOldCopies(source);
-        }
-        // The notices of partitions for which a replica did not count were ignored.
-        if (Placement.Role.hasGrown(source.role.votes, role.votes)) {
-            distrust(source);
-        }
-    }
-
-    /** Otherwise each join, and each return of a replica, would repeat all that is streamed to it. */
-    private void leaveOutOldCopies(Source source) {
-        source.copiesSinceMicros = Math.max(source.copiesSinceMicros, recentMicros());
     }
 
     void onReply(NodeId from, ChangeReply reply) {
@@ -270,8 +258,9 @@ final class WatchMachine implements PendingKeys.Context {
     }
 
     private void attach(Source source, Source.Asked asked, ChangeReply reply) {
-        if (source.isAttached() || source.role.isGaining || now > beganAt + limits.writeMicros) {
-            leaveOutOldCopies(source);
+        if (source.isAttached() || now > beganAt + limits.writeMicros) {
+            // Otherwise a replica that returns would repeat all that it has missed.
+            source.copiesSinceMicros = Math.max(source.copiesSinceMicros, recentMicros());
         }
         source.run = reply.run();
         source.position = reply.position();

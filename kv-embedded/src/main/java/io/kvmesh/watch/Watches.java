@@ -16,7 +16,6 @@ import io.kvmesh.model.RingEpoch;
 import io.kvmesh.runtime.Blocking;
 import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.Scheduler;
-import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.transport.InboundRequest;
 import io.kvmesh.transport.Messenger;
 import io.kvmesh.transport.Verb;
@@ -80,7 +79,6 @@ public final class Watches {
 
     /** Takes over the verb of watches, so it is made before the messenger starts. It starts nothing. */
     public Watches(KvConfig config, Coordinator coordinator, CoordinatorContext context) {
-        StorageEngine engine = context.engine();
         this.member = new Member(
                 coordinator,
                 context.view(),
@@ -90,8 +88,7 @@ public final class Watches {
                 context.blocking());
         this.self = context.self();
         this.messenger = context.messenger();
-        this.feeds = new FeedService(
-                engine, context.replica().fence(), member.scheduler, member.clock, member.hlc, this::reply);
+        this.feeds = new FeedService(context, this::reply);
         this.timeoutNanos = config.operationTimeout().toNanos();
         // A call in a crowd of callers gets a second timeout.
         this.limits = new WatchMachine.Limits(
@@ -99,7 +96,7 @@ public final class Watches {
                 config.bindHost().isPresent() ? 2 * HybridClock.AHEAD_MICROS_MAX : 0,
                 TimeUnit.MILLISECONDS.toMicros(config.gcGrace().toMillis()));
         // Replicas may still hold the requests of the run before.
-        this.lastId = engine.generation() << 32;
+        this.lastId = context.engine().generation() << 32;
         messenger.handle(Verb.CHANGES, this::onMessage);
     }
 

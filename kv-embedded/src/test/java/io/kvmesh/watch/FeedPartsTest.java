@@ -1,0 +1,75 @@
+package io.kvmesh.watch;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.Version;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Test;
+
+/** The bounded structures of a feed. */
+class FeedPartsTest {
+    private static Key key(int number) {
+        return Key.of(0, new byte[] {(byte) number});
+    }
+
+    private static Version version(long micros) {
+        return new Version(micros, new NodeId(1));
+    }
+
+    @Test
+    void theLogRemembersTheLowestTimestampOfWhatItDrops() {
+        NoticeLog log = new NoticeLog();
+        for (int i = 0; i < NoticeLog.NOTICES_MAX + 5_000; i++) {
+            long micros = i == 1_500 ? 7 : i == 3_000 ? 3 : 1_000_000 + i;
+            log.add(new Notice(key(0), version(micros), i == 3_000 ? Notice.RENEWAL : 0, null, null, Cell.NEVER));
+        }
+
+        assertThat(log.first()).isEqualTo(5_000);
+        assertThat(log.get(5_000).version()).isEqualTo(version(1_005_000));
+        assertThat(log.droppedMicrosMin(1_500)).isEqualTo(7);
+        assertThat(log.droppedMicrosMin(2_900)).isBetween(1_000_000L, 1_002_900L);
+    }
+
+    @Test
+    void aFullQueueOfExpiriesGetsTheRestByFurtherWalks() {
+        ExpiryQueue queue = new ExpiryQueue(0, 8);
+        List<Long> expired = new ArrayList<>();
+        int walks = 0;
+        for (long now = 1; now <= 50; now++) {
+            if (queue.needsWalk(now)) {
+                walks++;
+                long since = queue.beginWalk();
+                IntStream.range(0, 50)
+                        .map(i -> 1 + i * 7 % 50)
+                        .filter(expiry -> expiry >= since)
+                        .forEach(expiry -> queue.offer(key(expiry), version(0), expiry));
+            }
+            for (ExpiryQueue.Expired next = queue.poll(now); next != null; next = queue.poll(now)) {
+                assertThat(next.expiryMicros()).isEqualTo(now);
+                expired.add(now);
+            }
+        }
+
+        assertThat(expired).hasSize(50).doesNotHaveDuplicates();
+        assertThat(walks).isBetween(6, 13);
+    }
+
+    @Test
+    void aWriteMovesOrEndsTheExpiryOfItsKey() {
+        ExpiryQueue queue = new ExpiryQueue(0, 8);
+        assertThat(queue.beginWalk()).isZero();
+        IntStream.range(0, 3).forEach(i -> queue.onStored(key(i), Cell.expiring(new byte[0], version(1), 10)));
+
+        queue.onStored(key(0), Cell.expiring(new byte[0], version(2), 20));
+        assertThat(queue.onStored(key(1), Cell.of(new byte[0], version(2)))).isEqualTo(Cell.NEVER);
+        assertThat(queue.onStored(key(2), Cell.tombstone(version(11)))).isEqualTo(10);
+
+        assertThat(queue.poll(19)).isNull();
+        assertThat(queue.poll(20)).isEqualTo(new ExpiryQueue.Expired(key(0), version(2), 20));
+    }
+}
