@@ -28,7 +28,7 @@ public final class WatchReads {
 
     /** Gets the result of one read, on any thread, and must not block. */
     public interface Listener {
-        /** @param cell may be a tombstone or expired; null if the key has no cell */
+        /** Gets the newest cell, which may be a tombstone or expired; null if the key has none. */
         void onRead(@Nullable Cell cell);
 
         void onFailure(KvException reason);

@@ -1,6 +1,5 @@
 package io.kvmesh.watch;
 
-import io.kvmesh.api.CorruptDataException;
 import io.kvmesh.api.KvException;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
@@ -360,7 +359,7 @@ final class ChangeFeed {
         Cell cell;
         try {
             cell = engine.read(map.id(), key);
-        } catch (CorruptDataException reportedByTheEngine) {
+        } catch (KvException reportedByTheEngine) {
             // The watch reads the key in any case.
             cell = null;
         }

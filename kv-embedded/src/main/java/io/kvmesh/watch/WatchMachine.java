@@ -325,10 +325,6 @@ final class WatchMachine implements PendingKeys.Context {
 
     /** @param droppedMicros the lowest timestamp of the notices that the listing stands for, if it does */
     private void catchUp(Source source, long droppedMicros) {
-        if (now - progress > limits.ageMicrosMax() && !delivered.isBlank()) {
-            reset();
-            return;
-        }
         boolean isForDropped = droppedMicros != ChangeReply.NONE_DROPPED;
         // One above the least value, which asks for the present entries.
         long sinceMicros = Math.max(Math.min(droppedMicros, recentMicros()), Long.MIN_VALUE + 1);
@@ -344,6 +340,12 @@ final class WatchMachine implements PendingKeys.Context {
 
     private void onPage(Source source, Source.Asked asked, ChangeReply reply) {
         Source.CatchUp catchUp = Objects.requireNonNull(source.catchUp);
+        // While the present entries are listed, the feed keeps the deletions of those that were delivered.
+        boolean needsTombstones = state != State.LOADING || catchUp.place().next() == null;
+        if (needsTombstones && now - progress > limits.ageMicrosMax() && !delivered.isBlank()) {
+            reset();
+            return;
+        }
         pages++;
         take(source, reply.notices(), asked.deliveries());
         if (reply.next() != null) {
@@ -440,7 +442,7 @@ final class WatchMachine implements PendingKeys.Context {
             return;
         }
         boolean isNeeded = !placement.isReachedBy(node -> sourceIs(node, each -> counts(each) && isAnswering(each)));
-        for (Source source : List.copyOf(sources.values())) {
+        for (Source source : sources.values()) {
             Source.CatchUp running = source.catchUp;
             if (running == null && isNeeded && source.isAttached() && !counts(source) && isAnswering(source)) {
                 catchUp(source, ChangeReply.NONE_DROPPED);

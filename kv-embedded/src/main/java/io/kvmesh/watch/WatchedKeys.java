@@ -19,7 +19,7 @@ public record WatchedKeys(Key from, @Nullable Key to, boolean isSingle) {
         return new WatchedKeys(key, null, true);
     }
 
-    /** @param to null for a range without an end */
+    /** A range, which has no end if {@code to} is null. */
     public static WatchedKeys between(Key from, @Nullable Key to) {
         return new WatchedKeys(from, to, false);
     }

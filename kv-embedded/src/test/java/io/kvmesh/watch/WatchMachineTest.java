@@ -293,6 +293,8 @@ class WatchMachineTest implements WatchMachine.Effects {
         runs.putAll(Map.of(A, 2L, B, 2L));
         reply(A);
         reply(B);
+        assertThat(requestOf(B).kind()).isEqualTo(ChangeRequest.Kind.LIST);
+        reply(B);
 
         assertThat(told()).containsExactly("reset");
     }

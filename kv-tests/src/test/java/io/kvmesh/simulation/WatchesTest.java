@@ -174,7 +174,7 @@ class WatchesTest {
         assertThat(writer.get("used")).isEqualTo("2");
         cluster.runFor(Duration.ofMillis(1_800));
         assertThat(seen.take()).isEmpty();
-        cluster.runFor(Duration.ofMillis(1_000));
+        cluster.runFor(Duration.ofSeconds(1));
         assertThat(seen.take()).containsExactly("EXPIRED idle<1");
         assertThat(plain.take()).isEmpty();
         assertThat(mirror).containsOnlyKeys("used");
