@@ -16,6 +16,11 @@ public interface StoreRule {
     /** Whether the engine must read the present cell before each write. If no rule asks, that cell is given as null. */
     boolean needsPresent();
 
+    /** The same for the batches of repair and streaming, which often bring cells that are stored already. */
+    default boolean needsPresentInBatches() {
+        return needsPresent();
+    }
+
     /**
      * Returns the cell to store. The write may still be refused afterwards, or lose to a newer cell.
      *

@@ -53,6 +53,10 @@ final class StoreRules {
         return false;
     }
 
+    boolean needsPresentInBatches() {
+        return rules.stream().anyMatch(StoreRule::needsPresentInBatches);
+    }
+
     /** Null if the map has never had a rule. */
     @Nullable
     ReentrantLock lockOf(Key key) {

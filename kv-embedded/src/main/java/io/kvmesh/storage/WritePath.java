@@ -232,7 +232,7 @@ final class WritePath {
     /** Returns what the rules make of a batch, and adds to {@code presents} the cell that each record meets. */
     private static List<Mutation> beforeAll(
             MapStore map, StoreRules rules, List<Mutation> batch, List<@Nullable Cell> presents) {
-        boolean needsPresent = rules.needsPresent();
+        boolean needsPresent = rules.needsPresentInBatches();
         Map<Key, Cell> earlierInBatch = new HashMap<>();
         List<Mutation> ruled = new ArrayList<>(batch.size());
         for (Mutation mutation : batch) {

@@ -9,6 +9,7 @@ import io.kvmesh.storage.log.LogRecordsTarget;
 import io.kvmesh.storage.sstable.BlocksTarget;
 import io.kvmesh.transport.FramesTarget;
 import io.kvmesh.transport.jgroups.UnitsTarget;
+import io.kvmesh.watch.ChangesTarget;
 import java.lang.management.ManagementFactory;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -19,7 +20,7 @@ import org.jspecify.annotations.Nullable;
 /** The targets by their names, and the entry for Jazzer, which kv-tests/bin/fuzz starts. */
 public final class Fuzz {
     static final List<String> NAMES =
-            List.of("units", "frames", "messages", "blocks", "log", "files", "siblings", "values", "http");
+            List.of("units", "frames", "messages", "blocks", "log", "files", "siblings", "changes", "values", "http");
 
     /**
      * What an input may make a decoder allocate beside a multiple of its own size: buffers, or the opening of a store.
@@ -39,6 +40,7 @@ public final class Fuzz {
             case "log" -> new LogRecordsTarget();
             case "files" -> new FilesTarget(directory);
             case "siblings" -> new SiblingsTarget();
+            case "changes" -> new ChangesTarget();
             case "values" -> new ValuesTarget();
             case "http" -> new RequestsTarget(directory);
             default -> throw new IllegalArgumentException("target '" + name + "' must be one of " + NAMES);

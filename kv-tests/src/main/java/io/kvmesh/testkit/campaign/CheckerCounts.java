@@ -36,6 +36,8 @@ final class CheckerCounts {
                                 MissedWrites.CHECKER,
                                 NoCallIsUnknownOrStarved.CHECKER,
                                 Repairs.CHECKER,
+                                MirrorHistory.CHECKER,
+                                QuietWatch.CHECKER,
                                 Shifts.CHECKER,
                                 PlannedStops.CHECKER))
                 .flatMap(List::stream)

@@ -121,12 +121,20 @@ record Scenario(
             Group.PROCESS,
             Group.CLOCK,
             Group.MEMBERS);
+    /** Has {@link Watchers} under every seed. The other scenarios have them under high seeds. */
+    static final Scenario WATCH = of(
+            "watch",
+            "a mirror moves between members, among cuts, kills and changes of the ring",
+            Group.NETWORK,
+            Group.PROCESS,
+            Group.MEMBERS);
+
     private static final List<Scenario> RACES = List.of(ATOMIC, ATOMIC_POWER, ATOMIC_MEMBERS, ATOMIC_REPAIR);
     private static final List<Scenario> WITHOUT_REPAIRS =
             List.of(CALM, NETWORK, PROCESSES, POWER, VOTES, DISKS, LOSSES, CLOCKS, EVERYTHING, TABLES, MEMBERS);
     private static final List<Scenario> ALL = Stream.of(
                     WITHOUT_REPAIRS,
-                    List.of(REPAIR, ERRANDS, PAIR, STOPS, LEASES),
+                    List.of(REPAIR, ERRANDS, PAIR, STOPS, LEASES, WATCH),
                     RACES,
                     List.of(ATOMIC_CLOCKS, CONTENTION))
             .flatMap(List::stream)

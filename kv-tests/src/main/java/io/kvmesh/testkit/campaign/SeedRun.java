@@ -22,6 +22,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
@@ -71,6 +72,7 @@ final class SeedRun {
     private boolean isDamageExplained;
     private @Nullable Callers callers;
     private @Nullable Nemesis nemesis;
+    private @Nullable Watchers watchers;
 
     private SeedRun(Scenario scenario, long seed, @Nullable Set<Integer> kept, ErrorLog errorLog) {
         this.seed = seed;
@@ -204,6 +206,7 @@ final class SeedRun {
 
     private Evidence play() {
         cluster.start();
+        watchers = Watchers.areIn(scenario, settings, seed) ? new Watchers(cluster, settings, seed) : null;
         List<String> keys =
                 IntStream.range(0, settings.keys()).mapToObj(Callers::key).toList();
         Callers load =
@@ -265,6 +268,7 @@ final class SeedRun {
                     hints.find(load.history(), EndStates.replicasOf(cluster, keys), faults.departures()));
         }
         if (settings.upkeep().repairs()) {
+            Optional.ofNullable(watchers).ifPresent(Watchers::suspend);
             add(Repairs.CHECKER, Judgement.ofRun(repairs.finish(load, keys)));
         }
         return conclude(load, faults, changes, keys);
@@ -296,6 +300,9 @@ final class SeedRun {
                 && faults.losses().areApart(CATCH_UP_LIMIT.toNanos());
         if (!faults.losses().isAny() || isRestored || scenario.races()) {
             add(AtomicCallers.CHECKER, changes.judge(faults.clockSpreadNanos()));
+        }
+        if (watchers != null) {
+            watchers.finish(load.history(), plan, scenario, faults, this::add);
         }
         EndState end = end(faults, keys, whole);
         return new Evidence(
