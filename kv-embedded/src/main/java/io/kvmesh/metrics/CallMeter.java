@@ -16,6 +16,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.LongAdder;
 import org.HdrHistogram.Histogram;
@@ -31,6 +32,9 @@ import org.jspecify.annotations.Nullable;
 public final class CallMeter {
     static final int TIMED_PER_SECOND = 4_000;
 
+    /** The calls of so many names of maps are counted apart. A count stays after its map is dropped. */
+    static final int MAPS_MAX = 1_024;
+
     private static final long UNTIMED = Long.MIN_VALUE;
     private static final long NANOS_MAX = TimeUnit.HOURS.toNanos(1);
     private static final List<String> QUANTILES = List.of("0.5", "0.95", "0.99", "0.999");
@@ -44,9 +48,15 @@ public final class CallMeter {
     /** Null if nothing is measured; then HdrHistogram is not loaded. */
     private final @Nullable Timings timings;
 
+    /** The meter of the member, which has the timings and failures of all its maps; this one if it is that meter. */
+    private final CallMeter whole;
+
+    /** Each counts the calls of one map instead of this meter, so that a call is still counted only once. */
+    private final Map<String, CallMeter> ofMaps = new ConcurrentHashMap<>();
+
     private final LongAdder uncached = new LongAdder();
     private final LongAdder cached = new LongAdder();
-    private final Map<Failure, LongAdder> failures = new EnumMap<>(Failure.class);
+    private final Map<Failure, LongAdder> failures;
     private volatile int oneIn = 1;
 
     private enum Failure {
@@ -74,6 +84,11 @@ public final class CallMeter {
                     new CallMeter("read_many", clock, measures));
         }
 
+        /** The meters for the calls of one map, whose counts are part of these. */
+        public Kinds ofMap(String name) {
+            return new Kinds(reads.ofMap(name), writes.ofMap(name), changes.ofMap(name), manyReads.ofMap(name));
+        }
+
         public List<CallMeter> all() {
             return List.of(reads, writes, changes, manyReads);
         }
@@ -83,9 +98,26 @@ public final class CallMeter {
         this.kind = kind;
         this.clock = clock;
         this.timings = measures ? new Timings(clock.monotonicNanos()) : null;
+        this.whole = this;
+        this.failures = new EnumMap<>(Failure.class);
         for (Failure failure : Failure.values()) {
             failures.put(failure, new LongAdder());
         }
+    }
+
+    private CallMeter(CallMeter whole) {
+        this.kind = whole.kind;
+        this.clock = whole.clock;
+        this.timings = whole.timings;
+        this.whole = whole;
+        this.failures = whole.failures;
+    }
+
+    private synchronized CallMeter ofMap(String name) {
+        if (timings == null || (ofMaps.size() >= MAPS_MAX && !ofMaps.containsKey(name))) {
+            return this;
+        }
+        return ofMaps.computeIfAbsent(name, same -> new CallMeter(this));
     }
 
     /** HdrHistogram has no name as a module, so the library's module cannot require it. */
@@ -109,7 +141,7 @@ public final class CallMeter {
 
     /** A call begins. Returns what is to be given to its end. */
     public long begin() {
-        return timings != null && Machine.oneIn(oneIn) ? clock.monotonicNanos() : UNTIMED;
+        return timings != null && Machine.oneIn(whole.oneIn) ? clock.monotonicNanos() : UNTIMED;
     }
 
     /** A call has ended, with an error of the store or without one. */
@@ -133,7 +165,8 @@ public final class CallMeter {
 
     private void time(Timings into, long began) {
         if (began != UNTIMED) {
-            into.recorder.recordValueWithCount(Math.max(0, Math.min(NANOS_MAX, clock.monotonicNanos() - began)), oneIn);
+            into.recorder.recordValueWithCount(
+                    Math.max(0, Math.min(NANOS_MAX, clock.monotonicNanos() - began)), whole.oneIn);
         }
     }
 
@@ -148,11 +181,23 @@ public final class CallMeter {
     }
 
     public long calls() {
-        return uncached.sum() + cached.sum();
+        return uncached.sum()
+                + cached.sum()
+                + ofMaps.values().stream().mapToLong(CallMeter::calls).sum();
+    }
+
+    /** The calls of one map; null if they are not counted apart. */
+    public @Nullable Long callsOf(String map) {
+        CallMeter part = ofMaps.get(map);
+        if (part == null) {
+            return timings == null || ofMaps.size() >= MAPS_MAX ? null : Long.valueOf(0);
+        }
+        return part.calls();
     }
 
     public long cachedCalls() {
-        return cached.sum();
+        return cached.sum()
+                + ofMaps.values().stream().mapToLong(CallMeter::cachedCalls).sum();
     }
 
     public long failedCalls() {

@@ -8,7 +8,9 @@ import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.MapSpec;
 import io.kvmesh.api.MapSpecMismatchException;
+import io.kvmesh.api.ReadTimeoutException;
 import io.kvmesh.api.StoreClosedException;
+import io.kvmesh.api.UnavailableException;
 import io.kvmesh.cache.HotKeys;
 import io.kvmesh.codec.Codecs;
 import io.kvmesh.codec.KeyCodec;
@@ -20,6 +22,7 @@ import io.kvmesh.map.IndexCatalog;
 import io.kvmesh.map.Levels;
 import io.kvmesh.map.MapAgreements;
 import io.kvmesh.map.MapAgreements.Agreement;
+import io.kvmesh.map.MapFigures;
 import io.kvmesh.map.MapOptions;
 import io.kvmesh.map.MapState;
 import io.kvmesh.map.PlainIndexes;
@@ -35,6 +38,7 @@ import io.kvmesh.storage.Clearings;
 import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.watch.Watches;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -202,6 +206,22 @@ final class MapRegistry {
         }
         Agreement agreed = isReserved(name) ? null : agreements.find(name, engine.map(MapId.ofName(name)));
         return agreed == null ? null : agreed.descriptor(name);
+    }
+
+    /** Asks other members only for a map that this one does not store. */
+    MapFigures figuresOf(String name) {
+        MapDescriptor map = engine.maps().stream()
+                .filter(each ->
+                        each.givenName().equals(name) && !engine.droppedMaps().contains(each.id()))
+                .max(Comparator.comparingLong(MapDescriptor::life))
+                .orElse(null);
+        long storedBytes = map == null ? 0 : engine.storedBytes(map.id());
+        try {
+            map = map == null ? descriptorOf(name) : map;
+        } catch (UnavailableException | ReadTimeoutException e) {
+            LOG.debug("The kind of map '{}' is not known at present", name, e);
+        }
+        return MapFigures.of(name, map, storedBytes, indexes, meters);
     }
 
     /** Whether this member stores a map of this name that was not dropped. */
@@ -596,7 +616,7 @@ final class MapRegistry {
                 coordinator,
                 watches,
                 indexes,
-                OWN.contains(spec.name()) ? unmeasured : meters,
+                OWN.contains(spec.name()) ? unmeasured : meters.ofMap(spec.name()),
                 clock,
                 Math.max(config.keyBytesMax(), bytes),
                 Math.max(config.valueBytesMax(), bytes),

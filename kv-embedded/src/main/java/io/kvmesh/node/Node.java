@@ -17,6 +17,7 @@ import io.kvmesh.coordinator.CoordinatorContext;
 import io.kvmesh.coordinator.SiblingCoordinator;
 import io.kvmesh.map.Counter;
 import io.kvmesh.map.Locks;
+import io.kvmesh.map.MapFigures;
 import io.kvmesh.map.PlainIndexes;
 import io.kvmesh.map.PlainMap;
 import io.kvmesh.map.RateLimiter;
@@ -313,6 +314,10 @@ public final class Node implements AutoCloseable {
         Stream<String> system =
                 Stream.of(SystemMap.values()).filter(maps::isStored).map(map -> map.mapName);
         return Stream.concat(maps.names().stream(), system).sorted().toList();
+    }
+
+    public MapFigures mapFigures(String name) {
+        return maps.figuresOf(name);
     }
 
     /** The maps of which this member has tables or memtables, in their order. */

@@ -83,7 +83,7 @@ public final class SiblingRegistry {
                 state,
                 codec,
                 coordinator,
-                meters,
+                meters.ofMap(spec.name()),
                 spec.readConsistency().map(SiblingLevel::strict).orElse(SiblingLevel.lenient(config.readConsistency())),
                 writeLevelOf(spec));
         opened.values().removeIf(earlier -> earlier.state().isEnded());

@@ -24,6 +24,7 @@ import io.kvmesh.runtime.RandomSource;
 import io.kvmesh.runtime.Scheduler;
 import io.kvmesh.storage.log.CommitLog;
 import io.kvmesh.storage.sstable.TableOptions;
+import io.kvmesh.storage.sstable.TableReader;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.BitSet;
@@ -697,6 +698,17 @@ public final class StorageEngine implements AutoCloseable {
     /** Why merges of tables do not come to their end; empty if they do. */
     public Optional<String> mergeProblem() {
         return compactor.problem();
+    }
+
+    /** What the tables and memtables of a map take; 0 if there is no such map. */
+    public long storedBytes(MapId map) {
+        MapStore store = maps.find(map);
+        return store == null
+                ? 0
+                : store.memtableBytes()
+                        + store.view().tables().stream()
+                                .mapToLong(TableReader::sizeBytes)
+                                .sum();
     }
 
     public StorageInfo info() {

@@ -56,6 +56,27 @@ class CallMeterTest {
     }
 
     @Test
+    void theCallsOfEachMapAreCountedApartAndOnceInTheWhole() {
+        CallMeter.Kinds kinds = CallMeter.Kinds.of(clock, true);
+        for (int i = 0; i <= CallMeter.MAPS_MAX; i++) {
+            CallMeter reads = kinds.ofMap("map-" + i).reads();
+            reads.end(reads.begin(), null);
+        }
+        CallMeter reopened = kinds.ofMap("map-0").reads();
+        reopened.endCached(reopened.begin());
+        reopened.end(reopened.begin(), new UnavailableException("too few"));
+
+        CallMeter whole = kinds.reads();
+        assertThat(whole.callsOf("map-0")).isEqualTo(3);
+        assertThat(whole.callsOf("map-" + CallMeter.MAPS_MAX)).isNull();
+        assertThat(whole.calls())
+                .isEqualTo(CallMeter.MAPS_MAX + 3)
+                .isEqualTo(whole.lastMinute().calls());
+        assertThat(whole.cachedCalls()).isEqualTo(1);
+        assertThat(whole.failedCalls()).isEqualTo(1);
+    }
+
+    @Test
     void ofManyCallsAllAreCountedAndFewAreTimed() {
         call(100_000, 10_000);
         meter.tick();

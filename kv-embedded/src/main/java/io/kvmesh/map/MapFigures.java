@@ -1,0 +1,44 @@
+package io.kvmesh.map;
+
+import io.kvmesh.index.IndexDefinition;
+import io.kvmesh.metrics.CallMeter;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.SiblingType;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One map as one member sees it, for a list of all maps. Immutable.
+ *
+ * @param kind {@code ordinary}, or that of a map with siblings; null if the other members cannot be asked for it
+ * @param storedBytes of this member's tables and memtables
+ * @param indexes those that this member keeps
+ * @param reads calls through this member since it started; null if they are not counted
+ * @param writes the same for blind and conditional writes
+ */
+public record MapFigures(
+        String name,
+        @Nullable String kind,
+        long storedBytes,
+        List<String> indexes,
+        @Nullable Long reads,
+        @Nullable Long writes) {
+    /** Opens no map, and asks no other member. */
+    public static MapFigures of(
+            String name, @Nullable MapDescriptor map, long storedBytes, IndexCatalog catalog, CallMeter.Kinds meters) {
+        SiblingType type = map == null ? null : SiblingType.parse(map.valueCodec());
+        return new MapFigures(
+                name,
+                map == null ? null : type == null ? "ordinary" : type.kind().label(),
+                storedBytes,
+                map == null
+                        ? List.of()
+                        : catalog.known(map).stream().map(IndexDefinition::name).toList(),
+                sum(meters.reads().callsOf(name), meters.manyReads().callsOf(name)),
+                sum(meters.writes().callsOf(name), meters.changes().callsOf(name)));
+    }
+
+    private static @Nullable Long sum(@Nullable Long first, @Nullable Long second) {
+        return first == null || second == null ? null : Long.valueOf(first + second);
+    }
+}
