@@ -28,7 +28,7 @@ import org.slf4j.LoggerFactory;
  *   <li>Fetch these keys from <em>all</em> other replicas of their partitions, and store what they have as any write.
  *       When one of them is down, wait for it and go on where it stopped; but not for one of whom an operator vouches
  *       that it will not be back. When one is damaged itself, what it can read is all that it ever had beside what it
- *       is waiting for itself.
+ *       is waiting for itself. In a map with siblings the fetched cells are joined with what can be read here.
  *   <li>Replace the table by one without what is damaged. Only then do reads of these keys succeed here again: an
  *       earlier one could miss what only a replica has that was not asked yet.
  * </ol>
@@ -160,7 +160,7 @@ public final class DamageRepair {
                     plan.legs().size());
             boolean wasHeldUp = false;
             while (!isFetched()) {
-                if (!wasHeldUp && separate()) {
+                if (separateAllIfSiblings() || (!wasHeldUp && separate(damage))) {
                     clearObstacle(damage);
                     return PAUSE_NANOS_MIN;
                 }
@@ -189,12 +189,24 @@ public final class DamageRepair {
             }
         }
 
+        /** A fetched cell is joined with the present one, so any damaged table of the map can keep it out. */
+        private boolean separateAllIfSiblings() {
+            if (!RepairSeams.hasSiblings(seams.engine(), damage.map())) {
+                return false;
+            }
+            boolean isChanged = false;
+            for (Damage each : seams.engine().damages().all()) {
+                isChanged |= each.map().equals(damage.map()) && separate(each);
+            }
+            return isChanged;
+        }
+
         /** Of two that wait for each other each gives at least what it can read. True if it is another table now. */
-        private boolean separate() {
+        private boolean separate(Damage table) {
             try {
-                return seams.engine().damages().separate(damage);
+                return seams.engine().damages().separate(table);
             } catch (KvException e) {
-                LOG.warn("What can be read of table {} cannot be written anew", damage.tableId(), e);
+                LOG.warn("What can be read of table {} cannot be written anew", table.tableId(), e);
                 return false;
             }
         }

@@ -202,7 +202,7 @@ final class LeafExchange {
 
     /** Whether a holder of the first has something that a holder of the second should get. */
     private boolean addsTo(Entry first, @Nullable Entry second) {
-        return hasSiblings && second != null ? first.digest() != second.digest() : beats(first, second);
+        return (hasSiblings && second != null) ? first.digest() != second.digest() : beats(first, second);
     }
 
     private static int compare(Entry first, Entry second) {
