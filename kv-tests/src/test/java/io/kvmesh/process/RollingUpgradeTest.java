@@ -3,6 +3,7 @@ package io.kvmesh.process;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.kvmesh.KvStore;
 import io.kvmesh.testkit.bench.LocalPorts;
 import io.kvmesh.testkit.process.SharedKeyCallers;
 import io.kvmesh.testkit.process.SharedKeyHistory;
@@ -81,6 +82,7 @@ class RollingUpgradeTest {
                 assertThat(ask(0, "repair")).isEqualTo("true");
                 assertThat(ask(2, "repair")).isEqualTo("true");
                 assertThat(protocolsOf(0)).containsExactlyInAnyOrder(Hello.VERSION, Hello.VERSION, PREVIOUS_PROTOCOL);
+                assertThat(ask(0, "siblings")).contains(":" + ports.get(2) + " runs an older release");
             }
             stop(step % 3);
             start(step % 3, step < 3 ? present : previous, step < 3);
@@ -97,6 +99,18 @@ class RollingUpgradeTest {
         }
         System.out.println("rounds of calls: " + Arrays.toString(rounds));
         checkSharedKeys();
+        assertSiblingsAreRefusedBy(previous);
+    }
+
+    private void assertSiblingsAreRefusedBy(String previous) throws Exception {
+        Path store = directory.resolve("member-3");
+        try (KvStore alone = KvStore.builder().directory(store).partitions(64).open()) {
+            alone.counterMap("visits", String.class).add("ada", 1);
+        }
+        start(0, store, previous, false);
+        members[0].getOutputStream().close();
+        assertThat(members[0].inputReader().lines()).anyMatch(line -> line.contains("unknown kind 16 of manifest"));
+        assertThat(members[0].waitFor()).isNotZero();
     }
 
     private void checkSharedKeys() throws IOException {
@@ -151,6 +165,10 @@ class RollingUpgradeTest {
     }
 
     private void start(int member, String classPath, boolean isPresent) throws IOException {
+        start(member, directory.resolve("member-" + member), classPath, isPresent);
+    }
+
+    private void start(int member, Path store, String classPath, boolean isPresent) throws IOException {
         Path history = directory.resolve("process" + histories.size());
         histories.add(history);
         members[member] = new ProcessBuilder(
@@ -160,7 +178,7 @@ class RollingUpgradeTest {
                         "-cp",
                         classPath,
                         UpgradeMember.class.getName(),
-                        directory.resolve("member-" + member).toString(),
+                        store.toString(),
                         ports.get(member).toString(),
                         LocalPorts.addresses(ports),
                         Boolean.toString(isPresent),

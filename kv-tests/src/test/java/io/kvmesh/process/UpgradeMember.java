@@ -6,6 +6,7 @@ import io.kvmesh.api.KvException.Outcome;
 import io.kvmesh.api.KvLock;
 import io.kvmesh.api.KvMap;
 import io.kvmesh.api.ReadTimeoutException;
+import io.kvmesh.api.UnavailableException;
 import io.kvmesh.api.WriteTimeoutException;
 import io.kvmesh.testkit.process.SharedKeyCallers;
 import java.io.BufferedReader;
@@ -88,6 +89,7 @@ final class UpgradeMember {
                             }
                             case "repair" ->
                                 store.admin().startRepair("m").join().isComplete();
+                            case "siblings" -> createSiblingMap(store);
                             default -> store.httpAddress().orElseThrow();
                         });
             }
@@ -96,6 +98,16 @@ final class UpgradeMember {
             locker.join();
             shared.stop();
             System.out.println("= " + map.get("count " + arguments[1]) + " " + CALLS + " " + FAULTS);
+        }
+    }
+
+    /** Only with the present library. Returns the reason of a refusal. */
+    private static String createSiblingMap(KvStore store) {
+        try {
+            store.counterMap("visits", String.class);
+            return "created";
+        } catch (UnavailableException e) {
+            return String.valueOf(e.getMessage());
         }
     }
 
