@@ -33,6 +33,7 @@ class SiblingRepairStoriesTest {
     private static final Duration LIMIT = Duration.ofMinutes(3);
     private static final String ADA = "ada";
 
+    @SuppressWarnings("NullAway.Init") // each story makes its own
     private SimCluster cluster;
 
     private void create(int members, UnaryOperator<KvConfig.Builder> settings) {

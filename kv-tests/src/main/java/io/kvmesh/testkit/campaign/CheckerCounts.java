@@ -29,6 +29,7 @@ final class CheckerCounts {
         Stream.of(
                         Checker.all().stream().map(Checker::name).toList(),
                         Errands.CHECKERS,
+                        SiblingCheckers.CHECKERS,
                         List.of(
                                 new KeysAreLinearizable().name(),
                                 AtomicCallers.CHECKER,

@@ -89,6 +89,9 @@ record RunSettings(
         if (scenario.equals(Scenario.STOPS)) {
             return drawn.withPlannedStops(random);
         }
+        if (scenario.hasSiblings()) {
+            return SiblingRun.settings(drawn, scenario, random);
+        }
         if (scenario.equals(Scenario.LEASES)) {
             return drawn.withHotKeys(random);
         }

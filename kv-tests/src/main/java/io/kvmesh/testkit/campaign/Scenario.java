@@ -129,12 +129,23 @@ record Scenario(
             Group.PROCESS,
             Group.MEMBERS);
 
+    /** Its faults are those of a plan, followed by the steps of {@link SiblingRun}. */
+    static final Scenario SIBLINGS = of(
+            "siblings",
+            "maps with siblings among cuts, kills and moves; then a restore, a loss of power or damage",
+            Group.NETWORK,
+            Group.PROCESS,
+            Group.MEMBERS);
+
+    static final Scenario SIBLINGS_PRUNING =
+            of("siblings-pruning", "maps with siblings whose removals are forgotten and whose vectors are pruned");
     private static final List<Scenario> RACES = List.of(ATOMIC, ATOMIC_POWER, ATOMIC_MEMBERS, ATOMIC_REPAIR);
     private static final List<Scenario> WITHOUT_REPAIRS =
             List.of(CALM, NETWORK, PROCESSES, POWER, VOTES, DISKS, LOSSES, CLOCKS, EVERYTHING, TABLES, MEMBERS);
     private static final List<Scenario> ALL = Stream.of(
                     WITHOUT_REPAIRS,
                     List.of(REPAIR, ERRANDS, PAIR, STOPS, LEASES, WATCH),
+                    List.of(SIBLINGS, SIBLINGS_PRUNING),
                     RACES,
                     List.of(ATOMIC_CLOCKS, CONTENTION))
             .flatMap(List::stream)
@@ -146,6 +157,8 @@ record Scenario(
     private static final double ERRANDS_SHARE = 0.04;
     private static final double PAIR_SHARE = 0.08;
     private static final double STOPS_SHARE = 0.04;
+    private static final double SIBLINGS_SHARE = 0.08;
+    private static final double SIBLINGS_PRUNING_SHARE = 0.25;
     private static final double REPAIRS_SHARE = 0.1;
 
     private static Scenario of(String name, String description, Group... groups) {
@@ -176,6 +189,10 @@ record Scenario(
         return ALL;
     }
 
+    boolean hasSiblings() {
+        return equals(SIBLINGS) || equals(SIBLINGS_PRUNING);
+    }
+
     /** Whether all its faults are those of a {@link FaultPlan}. */
     boolean followsPlan() {
         return !equals(ERRANDS) && !equals(PAIR) && !equals(STOPS);
@@ -198,7 +215,12 @@ record Scenario(
         if (random.chance(CONTENTION_SHARE)) {
             return CONTENTION;
         }
-        return random.chance(ATOMIC_CLOCKS_SHARE) ? ATOMIC_CLOCKS : random.chance(STOPS_SHARE) ? STOPS : common;
+        Scenario drawn =
+                random.chance(ATOMIC_CLOCKS_SHARE) ? ATOMIC_CLOCKS : random.chance(STOPS_SHARE) ? STOPS : common;
+        if (random.chance(SIBLINGS_SHARE)) {
+            return random.chance(SIBLINGS_PRUNING_SHARE) ? SIBLINGS_PRUNING : SIBLINGS;
+        }
+        return drawn;
     }
 
     private static Scenario drawCommon(RandomSource random) {

@@ -73,6 +73,7 @@ final class SeedRun {
     private @Nullable Callers callers;
     private @Nullable Nemesis nemesis;
     private @Nullable Watchers watchers;
+    private @Nullable SiblingRun siblings;
 
     private SeedRun(Scenario scenario, long seed, @Nullable Set<Integer> kept, ErrorLog errorLog) {
         this.seed = seed;
@@ -101,6 +102,9 @@ final class SeedRun {
         }
         if (hasErrands()) {
             return builder.rack("rack-" + index % Errands.RACKS);
+        }
+        if (scenario.hasSiblings()) {
+            SiblingRun.configure(settings, builder);
         }
         builder.dataCenter(settings.dataCenterOf(index, seed));
         return newcomers.contains(index) ? Nemesis.welcome(builder, settings.members()) : builder;
@@ -147,16 +151,10 @@ final class SeedRun {
     private SeedResult run() {
         errorLog.begin(this::isExcused, scenario.equals(Scenario.CALM) ? Level.WARN : Level.ERROR);
         try {
-            Evidence evidence = play();
-            for (Checker checker : Checker.all()) {
-                boolean isExcused = checker instanceof NothingIsDamaged && isDamageExplained;
-                add(checker.name(), isExcused ? Judgement.NOT_RUN : checker.judge(evidence));
-            }
-            if (!evidence.losses().isAny()
-                    && !evidence.losses().wasSplit()
-                    && settings.levels().stream().allMatch(ConsistencyLevel::isMajority)) {
-                Checker linearizable = new KeysAreLinearizable();
-                add(linearizable.name(), linearizable.judge(evidence));
+            if (scenario.hasSiblings()) {
+                playSiblings();
+            } else {
+                judge(play());
             }
         } catch (SimulationFailure | MemberCrashedError | RuntimeException failure) {
             String text = failure.getMessage() == null ? failure.toString() : failure.getMessage();
@@ -169,6 +167,27 @@ final class SeedRun {
         // Jobs that wait would keep their threads.
         cluster.close();
         return result;
+    }
+
+    private void judge(Evidence evidence) {
+        for (Checker checker : Checker.all()) {
+            boolean isExcused = checker instanceof NothingIsDamaged && isDamageExplained;
+            add(checker.name(), isExcused ? Judgement.NOT_RUN : checker.judge(evidence));
+        }
+        if (!evidence.losses().isAny()
+                && !evidence.losses().wasSplit()
+                && settings.levels().stream().allMatch(ConsistencyLevel::isMajority)) {
+            Checker linearizable = new KeysAreLinearizable();
+            add(linearizable.name(), linearizable.judge(evidence));
+        }
+    }
+
+    private void playSiblings() {
+        SiblingRun run = new SiblingRun(cluster.start(), settings, random.split());
+        siblings = run;
+        run.warmUp();
+        nemesis = new Nemesis(cluster, settings, plan, newcomers, random.split());
+        run.play(nemesis, errorLog).forEach(this::add);
     }
 
     private void add(String checker, Judgement judgement) {
@@ -199,7 +218,8 @@ final class SeedRun {
                 cluster.loop().executedEvents(),
                 cluster.loop().nowNanos(),
                 nemesis == null ? 0 : nemesis.applied(),
-                callers == null ? 0 : callers.history().operations().size(),
+                (callers == null ? 0 : callers.history().operations().size())
+                        + (siblings == null ? 0 : siblings.callCount()),
                 cluster.traceHash(),
                 cluster.loop().timeline());
     }
