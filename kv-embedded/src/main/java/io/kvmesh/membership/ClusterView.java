@@ -21,6 +21,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -305,16 +306,24 @@ public final class ClusterView {
     }
 
     /**
-     * Refuses the first use of a feature of the present wire protocol while a member is known to run an older release.
+     * Refuses the first use of a feature of wire protocol 6 while a member is known to run an older release.
      * Members that are down count if they have a place in the ring.
      *
      * @param feature what is refused, as the subject of a sentence: "a watch"
      * @throws UnavailableException naming that member
      */
     public void requireNoOlderMember(String feature) {
+        requireNoOlder(feature, member -> member.state() != MemberState.DEAD || isInRing(member.node()));
+    }
+
+    /** As {@link #requireNoOlderMember}, but only living members of the ring count. */
+    public void requireNoOlderPeer(String feature) {
+        requireNoOlder(feature, member -> member.state() == MemberState.ALIVE && isInRing(member.node()));
+    }
+
+    private void requireNoOlder(String feature, Predicate<Member> counts) {
         for (Member member : members.values()) {
-            boolean isOlder = member.protocol() != 0 && member.protocol() < Hello.VERSION;
-            if (isOlder && (member.state() != MemberState.DEAD || isInRing(member.node()))) {
+            if (member.protocol() != 0 && member.protocol() < Hello.VERSION_WITH_SIBLINGS && counts.test(member)) {
                 throw refusal(feature, member, "runs an older release: update KvMesh on that member");
             }
         }
@@ -341,7 +350,7 @@ public final class ClusterView {
 
     private static UnavailableException refusal(String feature, Member member, String fault) {
         String where = member.address().equals(NOWHERE) ? "" : " at " + member.address();
-        return new UnavailableException(feature + " needs protocol version " + Hello.VERSION
+        return new UnavailableException(feature + " needs protocol version " + Hello.VERSION_WITH_SIBLINGS
                 + " on all members, and member " + member.node() + where + " " + fault
                 + ", or remove it from the ring");
     }

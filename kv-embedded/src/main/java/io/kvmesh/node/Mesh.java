@@ -355,10 +355,11 @@ final class Mesh implements Membership.Listener {
      */
     void start(Settler settler, Supplier<List<String>> newOwnProblems) {
         ownProblems = newOwnProblems;
-        repairSeams
-                .engine()
-                .siblings()
-                .beforeFirstMap(() -> messenger.refuseOlderMembers("stores a map with siblings"));
+        repairSeams.engine().siblings().beforeFirstMap(() -> {
+            // A member that brings such a map must not make this one break with the older members of its ring.
+            view().requireNoOlderPeer("a sibling map");
+            messenger.refuseOlderMembers("stores a map with siblings");
+        });
         PeerAddress address = bind();
         certificate.start(environment.scheduler());
         boolean wasMember;

@@ -147,6 +147,7 @@ public final class DroppedMaps {
                 return false;
             }
             map.cleared().release();
+            opening.siblings.forget(map.descriptor().id());
             opening.maps.release(new MapStore(
                     map.descriptor(),
                     empty,

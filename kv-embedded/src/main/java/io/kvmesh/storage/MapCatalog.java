@@ -39,7 +39,7 @@ final class MapCatalog {
             }
             return;
         }
-        state(new ManifestItem.MapCreated(map), "the map '" + map.name() + "'");
+        stateCreated(map);
         // After the edit: a record in the log must belong to a map that recovery knows.
         opening.addMap(map, List.of());
         if (map.equals(Clearings.MAP)) {
@@ -68,8 +68,7 @@ final class MapCatalog {
                     && present.view().tables().isEmpty()
                     && present.view().waiting().isEmpty()
                     && present.view().active().isEmpty()) {
-                state(new ManifestItem.MapCreated(map), "the map '" + map.name() + "'");
-                opening.siblings.beforeAdding(map);
+                stateCreated(map);
                 present.redefine(map);
             }
             create(map);
@@ -119,6 +118,11 @@ final class MapCatalog {
             throw new MapSpecMismatchException("the map '" + asked.name() + "' exists as " + present
                     + " and cannot be used as " + asked + ": use its codecs, or another name");
         }
+    }
+
+    private void stateCreated(MapDescriptor map) {
+        opening.siblings.beforeAdding(map);
+        state(new ManifestItem.MapCreated(map), "the map '" + map.name() + "'");
     }
 
     /**

@@ -3,9 +3,9 @@ package io.kvmesh.storage;
 import io.kvmesh.api.CorruptDataException;
 import io.kvmesh.model.SiblingState;
 import io.kvmesh.storage.record.RecordView;
-import io.kvmesh.storage.record.ReleasedException;
 import io.kvmesh.storage.sstable.TableReader;
 import java.util.Collection;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
@@ -21,10 +21,7 @@ import org.slf4j.LoggerFactory;
 final class RemovedKeys {
     private static final Logger LOG = LoggerFactory.getLogger(RemovedKeys.class);
 
-    /** The first records are a fair sample, since the hash of a key decides its partition. */
-    private static final int SAMPLE_RECORDS_MAX = 1_000;
-
-    private static final long SAMPLE_BYTES_MAX = 4L << 20;
+    private static final int SAMPLE_KEYS = 128;
 
     private final Map<Long, Long> countByTable = new ConcurrentHashMap<>();
 
@@ -51,12 +48,14 @@ final class RemovedKeys {
                 .keySet()
                 .retainAll(tables.stream().map(TableReader::tableId).toList());
         for (TableReader table : tables) {
-            if (!countByTable.containsKey(table.tableId())) {
+            if (!countByTable.containsKey(table.tableId()) && table.acquire()) {
                 try {
                     countByTable.put(table.tableId(), estimate(table));
                     return true;
-                } catch (CorruptDataException | ReleasedException e) {
-                    LOG.debug("{} is not sampled, since it is damaged or was compacted", table, e);
+                } catch (CorruptDataException e) {
+                    LOG.debug("{} is not sampled, since it cannot be read", table, e);
+                } finally {
+                    table.release();
                 }
             }
         }
@@ -64,16 +63,9 @@ final class RemovedKeys {
     }
 
     private static long estimate(TableReader table) {
-        long records = 0;
-        long empty = 0;
-        long bytes = 0;
-        try (MergingCursor cursor = MergingCursor.of(List.of(table))) {
-            while (records < SAMPLE_RECORDS_MAX && bytes < SAMPLE_BYTES_MAX && cursor.next()) {
-                records++;
-                empty += isEmpty(cursor.record()) ? 1 : 0;
-                bytes += cursor.record().valueLength();
-            }
-        }
-        return table.properties().records() * empty / Math.max(1, records);
+        Collection<Boolean> sample = table.sample(
+                        SAMPLE_KEYS, cell -> !cell.isTombstone() && SiblingState.isEmpty(cell.value()))
+                .values();
+        return table.properties().records() * Collections.frequency(sample, true) / sample.size();
     }
 }

@@ -30,7 +30,10 @@ public final class SiblingMaps {
         this.purgeLimits = purgeLimits;
     }
 
-    /** Runs an action before the first map with siblings takes a cell, or at once if the store has such a map. */
+    /**
+     * Runs an action before the first map with siblings is created, or at once if the store has such a map. If the
+     * action throws, the map is not created.
+     */
     public synchronized void beforeFirstMap(Runnable action) {
         onFirstMap = action;
         if (hasMap) {
@@ -89,6 +92,10 @@ public final class SiblingMaps {
         return isWhole.test(partition)
                 ? purgeLimits.apply(map).purgeableBeforeMicros(partition, partition)
                 : Long.MIN_VALUE;
+    }
+
+    void forget(MapId dropped) {
+        samples.remove(dropped);
     }
 
     private Samples resample(MapId map) {

@@ -71,7 +71,7 @@ final class Handshake {
     /**
      * @param sessions where agreed sessions are published; only the control lane changes it
      * @param onClosed fails what waits for an answer in a session
-     * @param olderRefusal why members of older protocol versions are refused; null while they are not
+     * @param olderRefusal why members below {@link Hello#VERSION_WITH_SIBLINGS} are refused; null while they are not
      */
     Handshake(
             Greeting self,
@@ -161,7 +161,7 @@ final class Handshake {
 
     void disconnectOlder() {
         new TreeMap<>(sessions).forEach((node, session) -> {
-            if (session.version < self.protocolHighest()) {
+            if (session.version < Hello.VERSION_WITH_SIBLINGS) {
                 disconnect(node);
             }
         });
@@ -335,9 +335,12 @@ final class Handshake {
             return versionsDiffer(greeting);
         }
         String refusal = olderRefusal.get();
-        if (disagreement == null && refusal != null && greeting.hello().protocolHighest() < self.protocolHighest()) {
-            return "the member at " + selfAddress + " " + refusal + ", which needs version " + self.protocolHighest()
-                    + " of the protocol between members: update KvMesh on the member at " + greeting.address();
+        if (disagreement == null
+                && refusal != null
+                && greeting.hello().protocolHighest() < Hello.VERSION_WITH_SIBLINGS) {
+            return "the member at " + selfAddress + " " + refusal + ", which needs version "
+                    + Hello.VERSION_WITH_SIBLINGS + " of the protocol between members: update KvMesh on the member at "
+                    + greeting.address();
         }
         if (disagreement == null && !sessions.containsKey(node) && sessions.size() >= limits.peersMax()) {
             return "member " + self.peer().node() + " has sessions with " + limits.peersMax()

@@ -186,7 +186,7 @@ public final class PeerMessenger implements Messenger, PeerSessions, AutoCloseab
     }
 
     /**
-     * Ends the sessions with members of older protocol versions, and refuses such members from now on.
+     * Ends the sessions with members below {@link Hello#VERSION_WITH_SIBLINGS}, and refuses them from now on.
      *
      * @param reason what this member does that they cannot: "stores a map with siblings"
      */

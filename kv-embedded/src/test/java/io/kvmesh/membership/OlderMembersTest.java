@@ -20,10 +20,12 @@ class OlderMembersTest {
         mesh.member(2).gossipsProtocol = false;
         mesh.runSeconds(10);
         assertRefused(() -> view().requireNoOlderMember("a watch"), "runs an older release");
+        assertRefused(() -> view().requireNoOlderPeer("a watch"), "runs an older release");
 
         mesh.member(2).kill();
         mesh.runSeconds(20);
         assertRefused(() -> view().requireAllMembersCurrent("a watch"), "runs an older release");
+        view().requireNoOlderPeer("a watch");
 
         mesh.restart(2, null, 0);
         mesh.runSeconds(5);
@@ -74,7 +76,7 @@ class OlderMembersTest {
         assertThatThrownBy(use::run)
                 .isInstanceOf(UnavailableException.class)
                 .hasMessageContainingAll(
-                        "a watch needs protocol version " + Hello.VERSION,
+                        "a watch needs protocol version " + Hello.VERSION_WITH_SIBLINGS,
                         "member " + TestMesh.id(2) + " at " + TestMesh.address(2),
                         reason);
     }

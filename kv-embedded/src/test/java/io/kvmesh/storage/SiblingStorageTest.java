@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.kvmesh.api.CorruptDataException;
+import io.kvmesh.api.UnavailableException;
 import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.model.Carts;
@@ -168,6 +169,19 @@ class SiblingStorageTest {
         try (StorageEngine other = new StorageFixture(directory.resolve("other")).open()) {
             other.siblings().beforeFirstMap(reports::incrementAndGet);
             assertThat(reports).hasValue(2);
+        }
+    }
+
+    @Test
+    void aRefusedSiblingMapLeavesNoTraceInTheManifest() {
+        try (StorageEngine other = new StorageFixture(directory.resolve("other")).open()) {
+            other.siblings().beforeFirstMap(() -> {
+                throw new UnavailableException("a member is older");
+            });
+            assertThatThrownBy(() -> other.createMap(Carts.MAP)).isInstanceOf(UnavailableException.class);
+        }
+        try (StorageEngine other = new StorageFixture(directory.resolve("other")).open()) {
+            assertThat(other.maps()).containsExactly(StorageFixture.CITIES);
         }
     }
 

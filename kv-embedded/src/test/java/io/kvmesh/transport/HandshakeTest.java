@@ -232,7 +232,7 @@ final class HandshakeTest {
     @Test
     void aMemberThatRefusesOlderOnesEndsTheirSessionsAndTellsThemWhy() {
         Member one = mesh.member(1);
-        Member older = mesh.member(new Hello("test", 64, peer(2), 1, Hello.VERSION - 1), 7002);
+        Member older = mesh.member(new Hello("test", 64, peer(2), 1, 5), 7002);
         Member current = mesh.member(3);
         mesh.join(one, older);
         mesh.join(one, current);

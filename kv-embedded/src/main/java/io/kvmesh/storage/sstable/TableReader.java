@@ -19,6 +19,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -169,7 +170,12 @@ public final class TableReader {
 
     /** Keys from so many blocks at even distances, with their versions. Leaves the cache as it is. */
     public Map<Key, Version> sample(int count) {
-        Map<Key, Version> sample = new LinkedHashMap<>();
+        return sample(count, Cell::version);
+    }
+
+    /** As above, with any property of their cells. */
+    public <T> Map<Key, T> sample(int count, Function<Cell, T> property) {
+        Map<Key, T> sample = new LinkedHashMap<>();
         int partition = 0;
         for (int i = 0; i < count; i++) {
             int number = (int) ((2L * i + 1) * index.blocks() / (2L * count));
@@ -181,7 +187,7 @@ public final class TableReader {
             Block block = blockForWalk(entries, partition, entry);
             try {
                 int record = i % block.count();
-                sample.put(block.key(record), block.cell(record).version());
+                sample.put(block.key(record), property.apply(block.cell(record)));
             } catch (MalformedBytesException e) {
                 throw damaged(entries.entryOffset(entry), e);
             } finally {
