@@ -98,38 +98,15 @@ public final class Node implements AutoCloseable {
         HybridClock stamps = new HybridClock(clock, engine.timestampMicrosMax());
         this.hlc = stamps;
         Replica replica = new Replica(engine, new RingFence(), clock, config.cacheBytes());
-        Messenger messenger;
-        Supplier<ClusterView> view;
-        RingNews news;
         if (config.bindHost().isPresent()) {
             mesh = new Mesh(config, environment, engine, replica, stamps, this::settle, this::requestPermit);
-            messenger = mesh.messenger();
-            view = mesh::view;
-            news = newsFor(mesh);
         } else {
-            ClusterView alone =
-                    ClusterView.alone(engine.nodeId(), partitioner, config.replicationFactor(), clock.wallMicros());
             mesh = null;
-            messenger = new LoneMessenger();
-            view = () -> alone;
-            news = (from, theirs) -> {};
-            // Nobody else has, or will ever be asked for, what is deleted here.
+            // No other member has, or will ever be asked for, what is deleted here.
             engine.repairedUntil((map, first, last) -> Long.MAX_VALUE);
         }
-        CoordinatorContext context = new CoordinatorContext(
-                        engine.nodeId(),
-                        engine,
-                        messenger,
-                        view,
-                        stamps,
-                        clock,
-                        environment.scheduler(),
-                        environment.blocking(),
-                        replica,
-                        news,
-                        config.operationTimeout().toNanos(),
-                        config.speculativeDelay())
-                .with(mesh == null ? null : mesh.handoff(), config.durability() == Durability.SYNC);
+        CoordinatorContext context = newContext(config, replica, partitioner);
+        Supplier<ClusterView> view = context.view();
         coordinator = new Coordinator(context);
         watches = new Watches(config, coordinator, context);
         CallMeter.Kinds meters = CallMeter.Kinds.of(clock, config.metrics());
@@ -146,7 +123,7 @@ public final class Node implements AutoCloseable {
                 closed::get);
         siblings = new SiblingRegistry(
                 config, maps, new SiblingCoordinator(coordinator, environment.random()::nextLong), meters, view);
-        locks = newLocks(new LockMembers(view, messenger, this::ensureClockCompared));
+        locks = newLocks(new LockMembers(view, context.messenger(), this::ensureClockCompared));
         health = new HealthCheck(
                 config, engine, environment.scheduler(), mesh, watches::problems, maps.indexes(), closed::get);
         admin = new NodeAdmin(
@@ -161,6 +138,40 @@ public final class Node implements AutoCloseable {
                 new MemberMetrics(admin, view, mesh, coordinator, watches, maps.indexes(), siblings, meters, clock);
         monitor = config.metrics() ? new Monitor(config, environment, measured, health::onAlerts) : null;
         figures = new MeshFigures(environment, view, mesh == null ? null : mesh.messenger(), this::ownFigures);
+    }
+
+    private CoordinatorContext newContext(KvConfig config, Replica replica, Partitioner partitioner) {
+        Messenger messenger;
+        Supplier<ClusterView> view;
+        RingNews news;
+        if (mesh != null) {
+            messenger = mesh.messenger();
+            view = mesh::view;
+            news = newsFor(mesh);
+        } else {
+            ClusterView alone = ClusterView.alone(
+                    engine.nodeId(),
+                    partitioner,
+                    config.replicationFactor(),
+                    environment.clock().wallMicros());
+            messenger = new LoneMessenger();
+            view = () -> alone;
+            news = (from, theirs) -> {};
+        }
+        return new CoordinatorContext(
+                        engine.nodeId(),
+                        engine,
+                        messenger,
+                        view,
+                        hlc,
+                        environment.clock(),
+                        environment.scheduler(),
+                        environment.blocking(),
+                        replica,
+                        news,
+                        config.operationTimeout().toNanos(),
+                        config.speculativeDelay())
+                .with(mesh == null ? null : mesh.handoff(), config.durability() == Durability.SYNC);
     }
 
     private RingNews newsFor(Mesh of) {
