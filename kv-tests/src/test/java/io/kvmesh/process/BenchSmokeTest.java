@@ -3,6 +3,7 @@ package io.kvmesh.process;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.kvmesh.testkit.bench.ClusterBench;
+import io.kvmesh.testkit.bench.FeatureBench;
 import io.kvmesh.testkit.bench.Words;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
@@ -68,6 +69,23 @@ class BenchSmokeTest {
         assertThat(Words.number(result, "points")).isEqualTo(14);
         assertThat(Words.number(result, "operations")).isBetween(14L, 14L * 310);
         assertThat(output).contains("RATIO mix=f threads=3 kvmesh-leases/kvmesh-one=");
+    }
+
+    @Tag("long")
+    @Tag("serial")
+    @Test
+    void siblingsWatchesAndIndexesAreComparedAndVerified() throws IOException {
+        String arguments = "--keys 600 --records 3000 --runs 1 --rounds-before 1 --seconds 1 --jvm -XX:-AlwaysPreTouch";
+        ByteArrayOutputStream bytes = new ByteArrayOutputStream();
+
+        int status =
+                FeatureBench.run(List.of(arguments.split(" ")), new PrintStream(bytes, true, StandardCharsets.UTF_8));
+
+        String output = bytes.toString(StandardCharsets.UTF_8);
+        assertThat(status).as(output).isZero();
+        assertThat(output)
+                .contains("sibling-get/get=", "sibling-put/set=", "watched/without=", "indexed/without=")
+                .contains("event-kvmesh", "query-kvmesh", "build-3000/build-300=");
     }
 
     private String run(String... more) throws IOException {

@@ -44,6 +44,11 @@ public interface BenchMap extends AutoCloseable {
          */
         BenchMap open(String system, int port, List<String> seeds, int replicas, Path directory) throws Exception;
 
+        /** As {@link #open}, for {@code bench features}. */
+        default ItemMap.Source openItems(int port, List<String> seeds, int replicas) {
+            throw new UnsupportedOperationException(systems() + " has no listeners and indexes to measure");
+        }
+
         /** What its makers ask of the JVM. */
         default List<String> jvmArguments() {
             return List.of();

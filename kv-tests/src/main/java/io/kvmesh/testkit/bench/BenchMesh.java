@@ -24,12 +24,19 @@ final class BenchMesh implements AutoCloseable {
 
     private final ClusterOptions options;
     private final String system;
+    private final Class<?> main;
     private final Path place;
     private final List<Integer> ports;
     private final List<ChildJvm> members = new ArrayList<>();
     private int points;
 
     BenchMesh(ClusterOptions options, String system) throws IOException {
+        this(options, system, ClusterMember.class);
+    }
+
+    /** @param main what the process of a member runs */
+    BenchMesh(ClusterOptions options, String system, Class<?> main) throws IOException {
+        this.main = main;
         this.options = options;
         this.system = system;
         Path directory = options.directory();
@@ -64,7 +71,7 @@ final class BenchMesh implements AutoCloseable {
         String[] parts = system.split("@", 2);
         ChildJvm.Builder member = jvm(
                 "member-" + number,
-                ClusterMember.class,
+                main,
                 "system=" + parts[0],
                 "number=" + number,
                 "members=" + options.members(),
@@ -80,8 +87,8 @@ final class BenchMesh implements AutoCloseable {
         return members.get(number);
     }
 
-    private ChildJvm.Builder jvm(String name, Class<?> main, String... arguments) {
-        ChildJvm.Builder builder = ChildJvm.of(name, main)
+    private ChildJvm.Builder jvm(String name, Class<?> program, String... arguments) {
+        ChildJvm.Builder builder = ChildJvm.of(name, program)
                 .unhurried()
                 .jvmArguments("-Xms1g", "-Xmx1g", "-XX:+AlwaysPreTouch", "-XX:+IgnoreUnrecognizedVMOptions")
                 .jvmArguments("--enable-native-access=ALL-UNNAMED")
@@ -169,7 +176,7 @@ final class BenchMesh implements AutoCloseable {
         }
     }
 
-    private Duration cpuTime() {
+    Duration cpuTime() {
         return members.stream().map(ChildJvm::cpuTime).reduce(Duration.ZERO, Duration::plus);
     }
 

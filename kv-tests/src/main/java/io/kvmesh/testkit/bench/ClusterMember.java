@@ -96,8 +96,9 @@ final class ClusterMember {
         throw new IllegalStateException(system + " is not on the class path; kv-tests/bin/bench builds it");
     }
 
-    private static KvStore openStore(Map<String, String> settings) {
+    static KvStore openStore(Map<String, String> settings, Class<?>... types) {
         KvStore.Builder store = KvStore.builder()
+                .register(types)
                 .directory(Path.of(Words.text(settings, "directory")))
                 .durability(
                         Durability.valueOf(Words.text(settings, "durability").toUpperCase(Locale.ROOT)));

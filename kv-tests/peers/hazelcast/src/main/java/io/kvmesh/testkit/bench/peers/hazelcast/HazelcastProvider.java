@@ -9,6 +9,7 @@ import com.hazelcast.core.Hazelcast;
 import com.hazelcast.core.HazelcastInstance;
 import com.hazelcast.map.IMap;
 import io.kvmesh.testkit.bench.BenchMap;
+import io.kvmesh.testkit.bench.ItemMap;
 import java.nio.file.Path;
 import java.util.List;
 
@@ -21,6 +22,30 @@ public final class HazelcastProvider implements BenchMap.Provider {
 
     @Override
     public BenchMap open(String system, int port, List<String> seeds, int replicas, Path directory) throws Exception {
+        Config config = config(system, port, seeds);
+        MapConfig records = config.getMapConfig("bench").setBackupCount(replicas - 1);
+        if (system.endsWith("-near")) {
+            NearCacheConfig near = new NearCacheConfig()
+                    .setInMemoryFormat(InMemoryFormat.OBJECT)
+                    .setCacheLocalEntries(true)
+                    .setTimeToLiveSeconds((int) BenchMap.STALENESS.toSeconds());
+            // It counts entries, and the usual record has 1 KiB.
+            near.getEvictionConfig().setSize((int) (BenchMap.CACHE_BYTES >> 10));
+            records.setNearCacheConfig(near);
+        }
+        HazelcastInstance member = Hazelcast.newHazelcastInstance(config);
+        IMap<String, byte[]> map = member.getMap("bench");
+        return new BenchMap.OfGrid(map, map::set, member.getLifecycleService()::terminate);
+    }
+
+    @Override
+    public ItemMap.Source openItems(int port, List<String> seeds, int replicas) {
+        Config config = config("hazelcast", port, seeds);
+        config.getMapConfig("default").setBackupCount(replicas - 1);
+        return new HazelcastItems(Hazelcast.newHazelcastInstance(config));
+    }
+
+    private static Config config(String system, int port, List<String> seeds) {
         Config config = new Config()
                 .setClusterName(system)
                 .setProperty("hazelcast.phone.home.enabled", "false")
@@ -35,19 +60,7 @@ public final class HazelcastProvider implements BenchMap.Provider {
         join.getMulticastConfig().setEnabled(false);
         join.getAutoDetectionConfig().setEnabled(false);
         join.getTcpIpConfig().setEnabled(true).setMembers(seeds);
-        MapConfig records = config.getMapConfig("bench").setBackupCount(replicas - 1);
-        if (system.endsWith("-near")) {
-            NearCacheConfig near = new NearCacheConfig()
-                    .setInMemoryFormat(InMemoryFormat.OBJECT)
-                    .setCacheLocalEntries(true)
-                    .setTimeToLiveSeconds((int) BenchMap.STALENESS.toSeconds());
-            // It counts entries, and the usual record has 1 KiB.
-            near.getEvictionConfig().setSize((int) (BenchMap.CACHE_BYTES >> 10));
-            records.setNearCacheConfig(near);
-        }
-        HazelcastInstance member = Hazelcast.newHazelcastInstance(config);
-        IMap<String, byte[]> map = member.getMap("bench");
-        return new BenchMap.OfGrid(map, map::set, member.getLifecycleService()::terminate);
+        return config;
     }
 
     @Override

@@ -1,0 +1,128 @@
+package io.kvmesh.testkit.bench;
+
+import java.io.PrintStream;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Objects;
+import java.util.function.ToDoubleFunction;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+
+/**
+ * Prints the turns of {@link FeatureBench}, and their ratios. Confined to one thread.
+ *
+ * <p>A ratio is the median of the ratios within each round, so a machine that changes its speed between rounds does
+ * not move it.
+ */
+final class FeatureReport {
+    private final PrintStream out;
+    private final Map<String, List<PointSample>> turns = new LinkedHashMap<>();
+    private final List<String> ratios = new ArrayList<>();
+    private final PointSample faults = new PointSample();
+
+    FeatureReport(PrintStream out) {
+        this.out = out;
+    }
+
+    /** Keeps the errors and wrong answers of any command, whether it is measured or not. */
+    PointSample check(PointSample sample) {
+        faults.mergeFaults(sample);
+        return sample;
+    }
+
+    void add(String turn, PointSample sample) {
+        turns.computeIfAbsent(turn, name -> new ArrayList<>()).add(sample);
+    }
+
+    /** Prints the medians of a turn, and its rate in each round. */
+    void print(String turn) {
+        out.printf(
+                Locale.ROOT,
+                "%-18s %9.0f/s  p50 %7.0f us  p99 %7.0f us  cpu/op %8.1f us  # each: %s%n",
+                turn,
+                median(turn, PointSample::operationsPerSecond),
+                median(turn, FeatureReport::p50Micros),
+                median(turn, FeatureReport::p99Micros),
+                median(turn, PointSample::cpuMicrosPerOperation),
+                samples(turn).stream()
+                        .map(sample -> Math.round(sample.operationsPerSecond()) + "/s," + Math.round(p50Micros(sample)))
+                        .collect(Collectors.joining("us ", "", "us")));
+    }
+
+    /** Compares calls a second: above 1 is better for the first turn. */
+    void compareRates(String turn, String other) {
+        ratio("rate", turn, other, PointSample::operationsPerSecond, "");
+    }
+
+    /** Compares the p50: below 1 is better for the first turn. */
+    void compareLatencies(String turn, String other) {
+        String times = String.format(
+                Locale.ROOT,
+                " p50_us=%.0f p99_us=%.0f",
+                median(turn, FeatureReport::p50Micros),
+                median(turn, FeatureReport::p99Micros));
+        ratio("p50", turn, other, FeatureReport::p50Micros, times);
+    }
+
+    /** Compares how long two turns take. */
+    void compareDurations(String turn, String other, String more) {
+        ratio("time", turn, other, sample -> sample.windowNanos, " " + more);
+    }
+
+    private void ratio(String figure, String turn, String other, ToDoubleFunction<PointSample> of, String more) {
+        double[] each = ratiosOf(turn, other, of);
+        double[] cpu = ratiosOf(turn, other, PointSample::cpuMicrosPerOperation);
+        ratios.add(String.format(
+                Locale.ROOT,
+                "RATIO figure=%s %s/%s=%.2f least=%.2f most=%.2f cpu=%.2f%s",
+                figure,
+                turn,
+                other,
+                each[each.length / 2],
+                each[0],
+                each[each.length - 1],
+                cpu[cpu.length / 2],
+                more));
+    }
+
+    private double[] ratiosOf(String turn, String other, ToDoubleFunction<PointSample> of) {
+        return IntStream.range(0, samples(turn).size())
+                .mapToDouble(round -> of.applyAsDouble(samples(turn).get(round))
+                        / of.applyAsDouble(samples(other).get(round)))
+                .sorted()
+                .toArray();
+    }
+
+    double median(String turn, ToDoubleFunction<PointSample> of) {
+        double[] each = samples(turn).stream().mapToDouble(of).sorted().toArray();
+        return each[each.length / 2];
+    }
+
+    private List<PointSample> samples(String turn) {
+        return Objects.requireNonNull(turns.get(turn), turn);
+    }
+
+    /** Returns the exit status. A failed call fails the run too, since its turn has done less work than the others. */
+    int finish() {
+        ratios.forEach(out::println);
+        if (faults.errorCount() > 0) {
+            out.println("# errors " + faults.errors + " such as: " + faults.firstError);
+        }
+        if (faults.wrong > 0) {
+            out.println("# WRONG: " + faults.firstWrong);
+        }
+        out.println("RESULT ratios=" + ratios.size() + " errors=" + faults.errorCount() + " wrong=" + faults.wrong);
+        return faults.wrong + faults.errorCount() == 0 ? 0 : Bench.EXIT_WRONG;
+    }
+
+    private static double p50Micros(PointSample sample) {
+        return sample.all().quantileNanos(0.5) / 1e3;
+    }
+
+    private static double p99Micros(PointSample sample) {
+        return sample.all().quantileNanos(0.99) / 1e3;
+    }
+}
