@@ -156,4 +156,74 @@ class ProgramsTest {
         // The member that was killed may have had one under way.
         assertThat(star.likes()).isBetween((long) liked[0], liked[0] + 1L);
     }
+
+    @KvSim(members = 3, seeds = 5)
+    @Tag("slow")
+    void aDynamoCartTakesItemsOnBothSidesOfANetworkPartition(SimCluster cluster) {
+        DynamoCart phone = new DynamoCart(cluster.member(0).store());
+        DynamoCart laptop = new DynamoCart(cluster.member(2).store());
+        phone.add("ada", "tea");
+        cluster.settle();
+
+        cluster.network().isolate(2);
+        phone.add("ada", "cups");
+        phone.remove("ada", "tea");
+        laptop.add("ada", "milk");
+        assertThat(phone.items("ada")).containsExactly("cups");
+        assertThat(laptop.items("ada")).containsExactly("milk", "tea");
+
+        cluster.network().heal();
+        cluster.runFor(Duration.ofSeconds(30));
+        assertThat(phone.versions("ada")).isEqualTo(2);
+        // The union brings the tea back, since the laptop's version still has it.
+        assertThat(phone.items("ada")).containsExactly("cups", "milk", "tea");
+
+        phone.remove("ada", "tea");
+        assertThat(laptop.versions("ada")).isEqualTo(1);
+        assertThat(laptop.buy("ada")).containsExactly("cups", "milk");
+        assertThat(phone.items("ada")).isEmpty();
+    }
+
+    @KvSim(members = 3, seeds = 5)
+    @Tag("slow")
+    void aMemberThatIsCutOffKeepsItsSettingsAndThenCatchesUp(SimCluster cluster) {
+        try (LiveConfig operator = new LiveConfig(cluster.member(0).store(), "shop");
+                LiveConfig service = new LiveConfig(cluster.member(1).store(), "shop")) {
+            operator.set("banner", "Welcome");
+            operator.set("discount", "10");
+            assertThat(service.awaitCurrent(Duration.ofSeconds(10))).isTrue();
+
+            cluster.network().isolate(1);
+            operator.set("banner", "Sold out");
+            operator.unset("discount");
+            assertThat(service.awaitCurrent(Duration.ofSeconds(10))).isFalse();
+            assertThat(service.get("banner", "none")).isEqualTo("Welcome");
+
+            cluster.member(2).kill();
+            cluster.network().heal();
+            assertThat(service.awaitCurrent(Duration.ofMinutes(1))).isTrue();
+            assertThat(service.get("banner", "none")).isEqualTo("Sold out");
+            assertThat(service.get("discount", "0")).isEqualTo("0");
+        }
+    }
+
+    @KvSim(members = 3, seeds = 5)
+    @Tag("slow")
+    void aLeaderboardRanksTheBestScoreOfEachPlayer(SimCluster cluster) {
+        Leaderboard board = new Leaderboard(cluster.member(0).store());
+        atOnce(cluster, member -> {
+            Leaderboard own = new Leaderboard(member.store());
+            for (int i = 0; i < CALLS; i++) {
+                own.submit("player " + i, 10L * i - member.index());
+            }
+        });
+        board.submit("ada", 180);
+
+        assertThat(board.top(3))
+                .containsExactly(Map.entry("player 19", 190L), Map.entry("player 18", 180L), Map.entry("ada", 180L));
+        assertThat(board.rank("ada")).hasValue(2);
+        assertThat(board.rank("player 18")).hasValue(2);
+        assertThat(board.rank("player 0")).hasValue(CALLS + 1L);
+        assertThat(board.rank("grace")).isEmpty();
+    }
 }
