@@ -37,6 +37,8 @@ final class MemberCommands {
         switch (command.verb()) {
             case "WRITE" -> run(command, Workload.Kind.WRITE);
             case "READ" -> run(command, Workload.Kind.READ);
+            case "INDEX" -> index();
+            case "QUERY" -> query(command);
             case "RING" -> ring();
             case "STORAGE" -> storage();
             default -> throw new IllegalArgumentException("unknown command: " + command);
@@ -44,16 +46,30 @@ final class MemberCommands {
     }
 
     private void run(Line command, Workload.Kind kind) throws InterruptedException {
-        long growth = command.number("growth");
-        List<Place> places =
-                file.subList(Math.toIntExact(command.number("from")), Math.toIntExact(command.number("to"))).stream()
-                        .map(place -> place.grownBy(growth))
-                        .toList();
-        WorkResult result = new Workload(map, places, kind)
-                .run(
-                        settings.threads(),
-                        done -> answers.accept(Line.of("PROGRESS").with("done", done)));
+        WorkResult result = new Workload(map, placesOf(command), kind).run(settings.threads(), this::tellProgress);
         answers.accept(result.toLine());
+    }
+
+    private void index() {
+        List<String> largest =
+                new PlaceQueries(map).largest(3).stream().map(Place::name).toList();
+        answers.accept(Line.of("INDEXED").with("largest", String.join(", ", largest)));
+    }
+
+    private void query(Line command) throws InterruptedException {
+        WorkResult result = new PlaceQueries(map).check(placesOf(command), this::tellProgress);
+        answers.accept(result.toLine());
+    }
+
+    private List<Place> placesOf(Line command) {
+        long growth = command.number("growth");
+        return file.subList(Math.toIntExact(command.number("from")), Math.toIntExact(command.number("to"))).stream()
+                .map(place -> place.grownBy(growth))
+                .toList();
+    }
+
+    private void tellProgress(long done) {
+        answers.accept(Line.of("PROGRESS").with("done", done));
     }
 
     private void ring() {

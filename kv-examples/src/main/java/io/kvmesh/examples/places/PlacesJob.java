@@ -21,11 +21,12 @@ import java.util.Locale;
  *   <li>Update every record through the survivors.
  *   <li>Start the dead member again, from its own disk.
  *   <li>Read every record through that member: it missed the updates, and must not show an old value.
+ *   <li>Index the places by country and by population, and query both indexes through that member.
  *   <li>Stop.
  * </ol>
  */
 final class PlacesJob {
-    private static final int STEPS = 9;
+    private static final int STEPS = 10;
     private static final long START_SECONDS_MAX = 60;
     private static final String ALIVE = "ALIVE";
 
@@ -56,6 +57,7 @@ final class PlacesJob {
         update(victim, survivors);
         MemberProcess returned = startAgain(victim, survivors);
         readThrough(returned);
+        queryThrough(returned);
         stop();
         return summary;
     }
@@ -180,6 +182,17 @@ final class PlacesJob {
                         "READ",
                         1,
                         Share.among(List.of(returned), options.records()))));
+    }
+
+    private void queryThrough(MemberProcess member) throws InterruptedException {
+        begin("Index the places by country and by population, and query both through member " + member.number());
+        long startNanos = System.nanoTime();
+        member.send(Line.of("INDEX"));
+        String largest = answer(member).text("largest");
+        String seconds = String.format(Locale.ROOT, "%.1f s", (System.nanoTime() - startNanos) / 1e9);
+        out.println("      both indexes are built after " + seconds + "; the largest places are " + largest);
+        summary.addFact("all members built two indexes in", seconds);
+        summary.add(end(phase().run("query by index", "QUERY", 1, Share.among(List.of(member), options.records()))));
     }
 
     private void stop() throws InterruptedException {
