@@ -9,10 +9,12 @@ import io.kvmesh.api.MapSpecMismatchException;
 import io.kvmesh.api.MemberInfo;
 import io.kvmesh.api.MemberStanding;
 import io.kvmesh.api.MemberState;
+import io.kvmesh.api.ReadTimeoutException;
 import io.kvmesh.api.RepairResult;
 import io.kvmesh.api.RingInfo;
 import io.kvmesh.api.StoreException;
 import io.kvmesh.api.StreamInfo;
+import io.kvmesh.api.UnavailableException;
 import io.kvmesh.http.Tasks.Task;
 import io.kvmesh.map.PlainMap;
 import io.kvmesh.map.PlainSiblingMap;
@@ -35,6 +37,8 @@ import org.jspecify.annotations.Nullable;
 /** The paths by which operators look at a member and act on it. Safe for any thread. */
 final class AdminRoutes {
     static final String BASE = "/api/v1/admin/";
+
+    private static final int MAPS_SHOWN_MAX = 200;
 
     private final Node node;
     private final Admin admin;
@@ -68,6 +72,7 @@ final class AdminRoutes {
                                 "replication",
                                 config.replication())),
                 view("info", this::info),
+                view("maps", this::mapFigures),
                 view("hints", admin::hints),
                 view("history", () -> Json.object("points", node.monitor().history())),
                 view("snapshots", () -> Json.object("snapshots", admin.snapshots())),
@@ -173,7 +178,20 @@ final class AdminRoutes {
                 "traffic", admin.traffic());
     }
 
+    private Object mapFigures() {
+        List<String> names = node.plainMapNames();
+        return Json.object(
+                "maps",
+                names.stream().limit(MAPS_SHOWN_MAX).map(node::mapFigures).toList(),
+                "total",
+                names.size());
+    }
+
     private Answer explain(Request request) {
+        PlainSiblingMap<?, ?, ?> siblings = maps.findSiblings(request);
+        if (siblings != null) {
+            return explainSiblings(request, siblings);
+        }
         PlainMap<?, ?> map = maps.find(request);
         if (map == null) {
             throw ServedMaps.noSuchMap(ServedMaps.OWN_MAP);
@@ -181,6 +199,23 @@ final class AdminRoutes {
         Object key = map.typedKey(ServedMaps.plainKey(request, map, request.required("key")));
         Map<String, @Nullable Object> fields = Json.object("map", map.name(), "key", map.plainKey(key));
         fields.putAll(Json.fieldsOf(admin.explain(map.name(), key)));
+        return request.answer(200, fields);
+    }
+
+    /** The replicas are asked first, since the read that joins their siblings also repairs them. */
+    private Answer explainSiblings(Request request, PlainSiblingMap<?, ?, ?> map) {
+        Object plain = ServedMaps.plainKey(request, map, request.required("key"));
+        Object key = map.typedKey(plain);
+        Map<String, @Nullable Object> fields = Json.object("map", map.name(), "key", map.plainKey(key));
+        fields.putAll(Json.fieldsOf(admin.explain(map.name(), key)));
+        try {
+            PlainSiblingMap.Entry entry =
+                    request.memory().reading(() -> map.get(map.key(plain), request.memory()::takeNow));
+            fields.put("siblings", SiblingJson.explained(request.json(), map.kind(), entry));
+        } catch (UnavailableException | ReadTimeoutException e) {
+            // The replicas above say why the key cannot be read.
+            fields.put("siblings", null);
+        }
         return request.answer(200, fields);
     }
 
@@ -222,11 +257,13 @@ final class AdminRoutes {
     }
 
     private Function<Task, @Nullable Object> clear(Fields body) {
-        PlainMap<?, ?> map = writableMap(body.requiredText("map"));
+        String name = body.requiredText("map");
+        PlainSiblingMap<?, ?, ?> siblings = node.siblings().plain(name);
+        Runnable clearing = siblings == null ? writableMap(name)::clear : siblings::clear;
         return task -> {
-            task.tell(() -> "deleting the entries of map '" + map.name() + "'");
-            map.clear();
-            return Json.object("map", map.name());
+            task.tell(() -> "deleting the entries of map '" + name + "'");
+            clearing.run();
+            return Json.object("map", name);
         };
     }
 
@@ -235,7 +272,7 @@ final class AdminRoutes {
         try {
             writableMap(name);
         } catch (MapSpecMismatchException e) {
-            // The map exists, and dropping it needs none of the classes that this member lacks.
+            // The map exists, but has siblings, or classes that this member lacks. Dropping needs neither.
         }
         return task -> {
             task.tell(() -> "dropping map '" + name + "'");

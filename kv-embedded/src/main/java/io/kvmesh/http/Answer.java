@@ -1,29 +1,51 @@
 package io.kvmesh.http;
 
+import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * What a request is answered with. Immutable as long as the body is not written to.
  *
  * @param body in pieces, so that a large one is never copied as a whole
  * @param headers whole lines, none of which has text of a client
+ * @param streamed stands in the place of the body; null if the body is complete
  */
-record Answer(int status, String contentType, List<byte[]> body, List<String> headers) {
+record Answer(
+        int status,
+        String contentType,
+        List<byte[]> body,
+        List<String> headers,
+        @Nullable Streamed streamed) {
     static final String JSON = "application/json";
 
+    /** A body that is made while it is sent. */
+    interface Streamed extends AutoCloseable {
+        /** Returns at the end of the body. */
+        void writeTo(Chunks out) throws IOException;
+
+        /** Called once, also if the body was not sent. */
+        @Override
+        void close();
+    }
+
     Answer(int status, String contentType, byte[] body) {
-        this(status, contentType, List.of(body), List.of());
+        this(status, contentType, List.of(body), List.of(), null);
+    }
+
+    static Answer streaming(String contentType, Streamed body) {
+        return new Answer(200, contentType, List.of(), List.of(), body);
     }
 
     Answer with(String header, String value) {
         List<String> more = new ArrayList<>(headers);
         more.add(header + ": " + value);
-        return new Answer(status, contentType, body, more);
+        return new Answer(status, contentType, body, more, streamed);
     }
 
     Answer notModified() {
-        return new Answer(304, contentType, List.of(), headers);
+        return new Answer(304, contentType, List.of(), headers, null);
     }
 
     long length() {

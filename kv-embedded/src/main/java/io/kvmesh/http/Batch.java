@@ -3,6 +3,7 @@ package io.kvmesh.http;
 import io.kvmesh.api.HttpRole;
 import io.kvmesh.map.PlainMap;
 import io.kvmesh.map.PlainMap.Outcome;
+import io.kvmesh.map.PlainSiblingMap;
 import io.kvmesh.model.Key;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -10,6 +11,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -39,6 +41,11 @@ final class Batch {
     private final ServedMaps maps;
     private final List<Command> commands = new ArrayList<>();
     private final List<Command.Checked> checked = new ArrayList<>();
+
+    /** Stand in the place of the two lists above if the map has siblings. */
+    private final List<SiblingCommand> ofSiblings = new ArrayList<>();
+
+    private final List<@Nullable Object> keys = new ArrayList<>();
     private final List<JsonPieces> results = new ArrayList<>();
     private boolean hasErrors;
 
@@ -60,24 +67,35 @@ final class Batch {
         // Also where no operation falls back on it.
         Command.levelOf(level);
         request.memory().take((long) OPERATION_BYTES * given.size());
-        PlainMap<?, ?> map = maps.find(request);
+        PlainSiblingMap<?, ?, ?> siblings = maps.findSiblings(request);
+        PlainMap<?, ?> map = siblings == null ? maps.find(request) : null;
         for (Object plain : given) {
             try {
-                add(commandOf(plain, level), map);
+                if (siblings == null) {
+                    add(commandOf(plain, level), map);
+                } else {
+                    addOfSiblings(plain, level, siblings);
+                }
             } catch (HttpFailure | IllegalArgumentException e) {
                 Map<String, @Nullable Object> failure = HttpFailure.bad(
-                                "operation " + commands.size() + ": " + e.getMessage())
+                                "operation " + keys.size() + ": " + e.getMessage())
                         .body(List.of());
-                failure.put("operation", commands.size());
+                failure.put("operation", keys.size());
                 return request.answer(400, failure);
             }
         }
-        if (commands.stream().anyMatch(command -> command.type() != Command.Type.GET)) {
+        if (commands.stream().anyMatch(command -> command.type() != Command.Type.GET)
+                || !ofSiblings.stream().allMatch(SiblingCommand::isRead)) {
             request.caller().require(HttpRole.WRITE);
         }
         request.memory().trim();
         if (!isDryRun) {
-            run(map != null);
+            results.addAll(Collections.nCopies(keys.size(), new JsonPieces()));
+            if (siblings == null) {
+                run(map != null);
+            } else {
+                runOfSiblings();
+            }
         }
         return new JsonPieces()
                 .append("{\"status\":\"" + (hasErrors ? "partial" : "ok") + "\",\"results\":[")
@@ -112,10 +130,41 @@ final class Batch {
             checked.add(command.checkFor(map));
         }
         commands.add(command);
+        keys.add(command.key());
+    }
+
+    private void addOfSiblings(@Nullable Object plain, @Nullable String levelOfAll, PlainSiblingMap<?, ?, ?> map) {
+        Object label = plain instanceof Map<?, ?> object ? object.get("type") : null;
+        SiblingCommand.Type type = Stream.of(SiblingCommand.Type.values())
+                .filter(each -> each.label().equals(label))
+                .findFirst()
+                .orElseThrow(() -> HttpFailure.bad(
+                        "the field 'type' must be get, put, delete, patch or replace, not " + Fields.shown(label)));
+        Fields fields = SiblingCommand.fieldsOf(plain, type, map.kind(), "type", "key", "consistency");
+        String level = fields.get("consistency") == null ? levelOfAll : fields.text("consistency");
+        ofSiblings.add(new SiblingCommand(request, map, type, fields.get("key"), fields, level));
+        keys.add(fields.get("key"));
+    }
+
+    private void runOfSiblings() {
+        for (int i = 0; i < ofSiblings.size(); i++) {
+            int index = i;
+            SiblingCommand next = ofSiblings.get(index);
+            attempt(index, () -> {
+                if (next.isRead()) {
+                    read(
+                            index,
+                            () -> next.read(
+                                    entry -> Json.object("key", null, "status", entry.isEmpty() ? "not_found" : "ok")));
+                } else {
+                    next.write();
+                    end(index, Json.object("status", "ok"));
+                }
+            });
+        }
     }
 
     private void run(boolean mapExists) {
-        results.addAll(Collections.nCopies(commands.size(), new JsonPieces()));
         if (!mapExists && commands.stream().noneMatch(Command::fillsEmptyMap)) {
             for (int i = 0; i < commands.size(); i++) {
                 Command command = commands.get(i);
@@ -143,7 +192,7 @@ final class Batch {
                 bytes = 0;
             }
             if (commands.get(index).type() == Command.Type.GET) {
-                attempt(index, () -> read(index, next));
+                attempt(index, () -> read(index, () -> entryOf(index, next)));
             } else {
                 byte[] value = next.value();
                 bytes += value == null ? 0 : value.length;
@@ -156,17 +205,21 @@ final class Batch {
         underWay.values().forEach(Runnable::run);
     }
 
-    private void read(int index, Command.Checked read) {
+    private JsonPieces entryOf(int index, Command.Checked read) {
+        return request.memory().reading(() -> {
+            PlainMap.Stored stored = read.map().use(read.key());
+            return stored == null
+                    ? encode(index, notFound())
+                    : JsonPieces.ofEntry(request, read.map(), stored, Json.object("key", null, "status", "ok"));
+        });
+    }
+
+    private void read(int index, Supplier<JsonPieces> read) {
         if (outOfMemory != null) {
             throw outOfMemory;
         }
         try {
-            results.set(index, request.memory().reading(() -> {
-                PlainMap.Stored stored = read.map().use(read.key());
-                return stored == null
-                        ? encode(index, notFound())
-                        : JsonPieces.ofEntry(request, read.map(), stored, Json.object("key", null, "status", "ok"));
-            }));
+            results.set(index, read.get());
         } catch (HttpFailure e) {
             outOfMemory = e;
             throw e;
@@ -187,8 +240,7 @@ final class Batch {
 
     /** The memory of such a result was reserved before the first operation began. */
     private JsonPieces encode(int index, Map<String, @Nullable Object> fields) {
-        Map<String, @Nullable Object> result =
-                Json.object("key", commands.get(index).key());
+        Map<String, @Nullable Object> result = Json.object("key", keys.get(index));
         result.putAll(fields);
         return JsonPieces.of(request.json(), result, bytes -> {});
     }
@@ -198,14 +250,17 @@ final class Batch {
             step.run();
         } catch (RuntimeException e) {
             HttpFailure failure = HttpFailure.of(e);
-            if (failure == null && checked.get(index).map().isDropped()) {
+            boolean isDropped = ofSiblings.isEmpty()
+                    ? checked.get(index).map().isDropped()
+                    : ofSiblings.get(index).map().isDropped();
+            if (failure == null && isDropped) {
                 failure = ServedMaps.noSuchMap(ServedMaps.nameIn(request));
             } else if (failure == null) {
                 LOG.error("Operation {} of a batch failed", index, e);
                 failure = HttpFailure.internal();
             }
             hasErrors = true;
-            end(index, failure.body(List.of(String.valueOf(commands.get(index).key()))));
+            end(index, failure.body(List.of(String.valueOf(keys.get(index)))));
         }
     }
 }

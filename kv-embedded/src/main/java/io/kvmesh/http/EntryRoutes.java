@@ -1,7 +1,6 @@
 package io.kvmesh.http;
 
 import io.kvmesh.api.HttpRole;
-import io.kvmesh.api.MapSpecMismatchException;
 import io.kvmesh.map.PlainMap;
 import io.kvmesh.map.PlainMap.Outcome;
 import io.kvmesh.node.Node;
@@ -12,6 +11,8 @@ import org.jspecify.annotations.Nullable;
 
 /** The paths of maps and their entries. {@link Batch} and {@link Lists} serve many entries. Safe for any thread. */
 final class EntryRoutes {
+    private static final String NAMED = "/api/v1/maps/{map}";
+
     private final Node node;
     private final ServedMaps maps;
 
@@ -22,50 +23,29 @@ final class EntryRoutes {
 
     List<Route> routes() {
         Lists lists = new Lists(maps);
+        SiblingRoutes siblings = new SiblingRoutes(maps);
         List<Route> routes = new ArrayList<>();
-        for (String map : List.of("/api/v1/kv", "/api/v1/maps/{map}")) {
-            routes.add(Route.get(map + "/{key}", this::get, "consistency").withPreconditions());
-            routes.add(new Route("PUT", map + "/{key}", HttpRole.WRITE, List.of(), this::put).withPreconditions());
-            routes.add(new Route("DELETE", map + "/{key}", HttpRole.WRITE, List.of("consistency"), this::delete)
-                    .withPreconditions());
+        for (String map : List.of("/api/v1/kv", NAMED)) {
+            String key = map + "/{key}";
+            List<String> ofDelete = map.equals(NAMED) ? List.of("consistency", "context") : List.of("consistency");
+            routes.add(Route.get(key, siblings.or(this::get), "consistency").withPreconditions());
+            routes.add(new Route("PUT", key, HttpRole.WRITE, List.of(), siblings.or(this::put)).withPreconditions());
+            routes.add(
+                    new Route("DELETE", key, HttpRole.WRITE, ofDelete, siblings.or(this::delete)).withPreconditions());
             routes.add(new Route(
                     "POST", map + "/batch", HttpRole.READ, List.of(), request -> new Batch(request, maps).answer()));
-            routes.add(
-                    Route.get(map, lists::list, "prefix", "from", "to", "reverse", "limit", "cursor", "consistency"));
+            routes.add(new Route("GET", map, HttpRole.READ, Lists.PARAMETERS, lists::list));
         }
+        routes.add(new Route("PATCH", NAMED + "/{key}", HttpRole.WRITE, List.of(), siblings.or(this::refusePatch)));
         routes.add(Route.get(
                 "/api/v1/maps", request -> request.answer(200, Json.object("maps", node.plainMapNames()))));
-        routes.add(Route.get("/api/v1/types/{map}", this::types));
-        routes.add(
-                new Route("PUT", "/api/v1/types/{map}", HttpRole.WRITE, List.of(), this::create).withPreconditions());
         return routes;
     }
 
-    private Answer types(Request request) {
+    private Answer refusePatch(Request request) {
         PlainMap<?, ?> map = maps.find(request);
-        return request.answer(200, map == null ? maps.ownShape() : map.shape());
-    }
-
-    private Answer create(Request request) {
-        Fields body = request.fields("key", "value");
-        String name = request.required("map");
-        String keyType = body.requiredText("key");
-        String valueType = body.requiredText("value");
-        Preconditions conditions = request.preconditions();
-        if (!conditions.isEmpty() && !conditions.holdFor(exists(name) ? Preconditions.UNVERSIONED : null)) {
-            throw new HttpFailure(
-                    412, "other_version", "the condition does not hold for map " + Quotes.of(name) + "; only * can");
-        }
-        return request.answer(200, node.createPlainMap(name, keyType, valueType).shape());
-    }
-
-    private boolean exists(String name) {
-        try {
-            return node.plainMap(name) != null;
-        } catch (MapSpecMismatchException e) {
-            // Its classes are unknown here.
-            return true;
-        }
+        throw HttpFailure.bad("map " + Quotes.of(map == null ? ServedMaps.OWN_MAP : map.name())
+                + " is an ordinary one, whose values are put whole; PATCH is for counters, sets and field maps");
     }
 
     private static @Nullable Object keyOf(Request request, @Nullable PlainMap<?, ?> map) {
@@ -120,14 +100,12 @@ final class EntryRoutes {
 
     private Answer delete(Request request) {
         Fields body = request.fields("consistency", "if_version");
-        String inQuery = request.parameter("consistency");
-        String inBody = body.text("consistency");
-        if (inQuery != null && inBody != null && !inQuery.equalsIgnoreCase(inBody)) {
-            throw HttpFailure.bad("the query and the body name different levels of consistency");
-        }
+        String level = request.level(body);
         PlainMap<?, ?> map = maps.find(request);
-        Command command = Command.delete(
-                keyOf(request, map), inQuery == null ? inBody : inQuery, conditionOf(request, body.condition()));
+        if (request.parameter("context") != null) {
+            throw HttpFailure.bad("only a map with siblings takes a context; this one has If-Match and if_version");
+        }
+        Command command = Command.delete(keyOf(request, map), level, conditionOf(request, body.condition()));
         Outcome outcome = write(request, map, command);
         if (!outcome.applied()) {
             throw notMet(outcome.version());

@@ -51,6 +51,18 @@ final class Fields {
         return Boolean.TRUE.equals(typed(name, Boolean.class, "true or false"));
     }
 
+    /** Empty if the field is missing. */
+    List<?> list(String name) {
+        List<?> list = typed(name, List.class, "a list");
+        return list == null ? List.of() : list;
+    }
+
+    /** Empty if the field is missing. */
+    Map<?, ?> object(String name) {
+        Map<?, ?> object = typed(name, Map.class, "an object");
+        return object == null ? Map.of() : object;
+    }
+
     /** What {@code if_version} or {@code if_not_exists} ask of the present version; null without them. */
     @Nullable
     Predicate<@Nullable String> condition() {

@@ -31,7 +31,7 @@ import org.slf4j.LoggerFactory;
  *   <li>{@link Connections} gives a request its thread, and {@link Wire} reads its head.
  *   <li>The two probes are answered at once, to anybody, also while the store opens and closes.
  *   <li>{@link Gate} says who asks. No body is read before that.
- *   <li>The {@link Route} is found, among those of {@link EntryRoutes}, {@link AdminRoutes} and the pages.
+ *   <li>The {@link Route} is found, among those of {@link EntryRoutes}, {@link AdminRoutes} and the like.
  *   <li>A body or a condition that the route would not read is refused.
  *   <li>An act of an administrator is logged before it begins, and so is its refusal at any of these steps.
  *   <li>Whatever is thrown becomes an {@link HttpFailure}.
@@ -61,6 +61,7 @@ public final class HttpApi implements AutoCloseable {
     private final Gate gate;
     private final long textCharsMax;
     private final Connections connections;
+    private final EventStreams streams;
     private final AtomicInteger underWay = new AtomicInteger();
 
     /** Null before the store is open, and once it is being closed. */
@@ -74,6 +75,7 @@ public final class HttpApi implements AutoCloseable {
         this.config = config;
         this.http = config.http().orElseThrow();
         this.gate = new Gate(http);
+        this.streams = new EventStreams(http.limits());
         // Base64 in UTF-16, and the digits of a number, take less than three times the stored bytes.
         this.textCharsMax = Math.max(TEXT_CHARS_MIN, 3L * Math.max(config.keyBytesMax(), config.valueBytesMax()));
         this.connections =
@@ -105,6 +107,9 @@ public final class HttpApi implements AutoCloseable {
     public void serve(Node node) {
         ServedMaps maps = new ServedMaps(node, config);
         List<Route> routes = new ArrayList<>(new EntryRoutes(node, maps).routes());
+        routes.addAll(new TypeRoutes(node, maps).routes());
+        routes.addAll(new IndexRoutes(maps).routes());
+        routes.addAll(new WatchRoutes(maps, streams).routes());
         routes.addAll(new AdminRoutes(node, config, maps, new Tasks(connections::runApart, () -> closing)).routes());
         routes.add(page("/", "console/index.html", "text/html"));
         routes.add(page("/console/console.js", "console/console.js", "text/javascript"));
@@ -173,7 +178,10 @@ public final class HttpApi implements AutoCloseable {
     private Answer refuse(Request request, HttpFailure failure) {
         Map<String, @Nullable Object> body = failure.body(request.inputs());
         boolean isDenied = failure.status == 401 || failure.status == 403;
-        if (request.path.startsWith(AdminRoutes.BASE) && (isDenied || !request.method.equals("GET"))) {
+        boolean isAct = !request.method.equals("GET");
+        if (request.path.startsWith(AdminRoutes.BASE)
+                ? isAct || isDenied
+                : isAct && request.path.startsWith(IndexRoutes.BASE)) {
             AUDIT.warn("{} was refused {}: {}", authorOf(request), actOf(request), logged(body.get("message")));
         }
         return request.answer(failure.status, body);
@@ -215,10 +223,9 @@ public final class HttpApi implements AutoCloseable {
     private Serving requireServing() {
         Serving present = serving;
         if (present == null) {
-            throw new HttpFailure(
-                    503,
-                    "unavailable",
-                    closing ? "this member is being closed; ask another one" : "this member is starting; retry later");
+            throw closing
+                    ? HttpFailure.closing()
+                    : new HttpFailure(503, "unavailable", "this member is starting; retry later");
         }
         return present;
     }
@@ -276,12 +283,13 @@ public final class HttpApi implements AutoCloseable {
         return Quotes.cut(json.forLog(value), AUDIT_CHARS_MAX);
     }
 
-    /** Refuses further requests, and waits a moment for those that are being served. */
+    /** Refuses further requests, ends the streams, and waits a moment for those that are being served. */
     public void drain() {
         closing = true;
         serving = null;
+        streams.endAll();
         long endNanos = System.nanoTime() + DRAIN_NANOS;
-        while (underWay.get() > 0
+        while ((underWay.get() > 0 || streams.isAnyEnding())
                 && System.nanoTime() - endNanos < 0
                 && !Thread.currentThread().isInterrupted()) {
             LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(1));
@@ -292,6 +300,7 @@ public final class HttpApi implements AutoCloseable {
     public void close() {
         closing = true;
         serving = null;
+        streams.endAll();
         connections.close();
     }
 }

@@ -89,6 +89,10 @@ final class HttpFailure extends RuntimeException {
         return new HttpFailure(500, "internal", "the member failed; its log has the reason", false, true);
     }
 
+    static HttpFailure closing() {
+        return new HttpFailure(503, "unavailable", "this member is being closed; ask another one");
+    }
+
     /** A request that needs more than the whole budget, so that it is of no use to repeat it. */
     static HttpFailure beyondMemory(long budgetBytes) {
         return new HttpFailure(
@@ -97,6 +101,16 @@ final class HttpFailure extends RuntimeException {
                 "this request needs more than the " + budgetBytes + " bytes of memoryBytes; ask for less at once",
                 false,
                 false);
+    }
+
+    boolean isRetryable() {
+        return retryable;
+    }
+
+    /** This failure of one write, for a request whose earlier writes were done. */
+    HttpFailure after(int writesDone) {
+        return new HttpFailure(
+                status, code, "after " + writesDone + " of its writes were done: " + getMessage(), retryable, true);
     }
 
     /** @param inputs texts of the request that the message may quote */

@@ -1,6 +1,7 @@
 package io.kvmesh.http;
 
 import io.kvmesh.map.PlainMap;
+import java.io.IOException;
 import java.io.OutputStream;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
@@ -8,6 +9,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Function;
 import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 
@@ -52,20 +54,33 @@ final class JsonPieces {
      */
     static JsonPieces ofEntry(
             Request request, PlainMap<?, ?> map, PlainMap.Stored stored, Map<String, @Nullable Object> fields) {
+        return ofStored(request, stored.bytes(), room -> withEntry(fields, map.entryOf(stored, room)));
+    }
+
+    /** Adds the fields of an entry to those that stand in front of them, and returns these. */
+    static Map<String, @Nullable Object> withEntry(Map<String, @Nullable Object> fields, PlainMap.Entry entry) {
+        fields.put("key", entry.key());
+        fields.put("value", entry.value());
+        fields.put("version", entry.version().toString());
+        fields.put("timestamp", entry.version().timestampMicros() / 1_000_000);
+        fields.put("ttl_remaining", secondsOf(entry.timeLeft()));
+        if (entry.hasIdleTime()) {
+            fields.put("ttl_limit", secondsOf(entry.limitLeft()));
+        }
+        return fields;
+    }
+
+    /**
+     * Decodes and encodes stored bytes inside {@link MemoryBudget.Account#reading}. Only the result stays counted.
+     *
+     * @param decoding tells its argument what each part of the plain data takes
+     */
+    static JsonPieces ofStored(Request request, long storedBytes, Function<LongConsumer, Object> decoding) {
         MemoryBudget.Account memory = request.memory();
         long beforeBytes = memory.usedBytes();
         try {
-            memory.takeNow(VALUE_COPIES * stored.bytes());
-            PlainMap.Entry entry = map.entryOf(stored, memory::takeNow);
-            fields.put("key", entry.key());
-            fields.put("value", entry.value());
-            fields.put("version", entry.version().toString());
-            fields.put("timestamp", entry.version().timestampMicros() / 1_000_000);
-            fields.put("ttl_remaining", secondsOf(entry.timeLeft()));
-            if (entry.hasIdleTime()) {
-                fields.put("ttl_limit", secondsOf(entry.limitLeft()));
-            }
-            JsonPieces encoded = of(request.json(), fields, memory::takeNow);
+            memory.takeNow(VALUE_COPIES * storedBytes);
+            JsonPieces encoded = of(request.json(), decoding.apply(memory::takeNow), memory::takeNow);
             beforeBytes += encoded.heapBytes;
             return encoded;
         } finally {
@@ -74,7 +89,7 @@ final class JsonPieces {
     }
 
     /** Rounded up, since 0 would mean no end in a write. */
-    private static @Nullable Long secondsOf(@Nullable Duration left) {
+    static @Nullable Long secondsOf(@Nullable Duration left) {
         return left == null ? null : Math.max(1, (left.toMillis() + 999) / 1_000);
     }
 
@@ -101,8 +116,14 @@ final class JsonPieces {
         return this;
     }
 
+    void writeTo(Chunks out) throws IOException {
+        for (byte[] piece : pieces) {
+            out.write(piece);
+        }
+    }
+
     /** Ends the line, and answers with status 200. */
     Answer toAnswer() {
-        return new Answer(200, Answer.JSON, append("\n").pieces, List.of());
+        return new Answer(200, Answer.JSON, append("\n").pieces, List.of(), null);
     }
 }

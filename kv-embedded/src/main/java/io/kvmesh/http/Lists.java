@@ -1,9 +1,11 @@
 package io.kvmesh.http;
 
 import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.map.PlainIndexes;
 import io.kvmesh.map.PlainMap;
 import io.kvmesh.map.PlainMap.Range;
 import io.kvmesh.map.PlainMap.Stored;
+import io.kvmesh.map.PlainSiblingMap;
 import io.kvmesh.model.Key;
 import java.util.ArrayList;
 import java.util.Iterator;
@@ -13,10 +15,14 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+import java.util.function.LongConsumer;
+import java.util.function.Predicate;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Lists the entries of a map page by page. Guarded by its own monitor.
+ * Lists the entries of a map, or the results of an index, page by page. Guarded by its own monitor.
  *
  * <p>Keys are spread by their hash, so each scan of a range reads a block of every partition. Where values are large,
  * that is far more than the few entries of a page. One scan then lists the keys of many pages, and each value is read
@@ -24,6 +30,9 @@ import org.jspecify.annotations.Nullable;
  * on with the same listing gets it. A member that does not have the list scans from the position.
  */
 final class Lists {
+    static final List<String> PARAMETERS = List.of(
+            "prefix", "from", "to", "reverse", "limit", "cursor", "consistency", "index", "at", "equals", "count");
+
     private static final int PAGE_DEFAULT = 100;
     private static final int PAGE_MAX = 10_000;
     private static final long PAGE_BYTES_MAX = 4 << 20;
@@ -62,7 +71,18 @@ final class Lists {
         if (!limit.matches("[1-9][0-9]{0,5}") || Integer.parseInt(limit) > PAGE_MAX) {
             throw HttpFailure.bad("limit " + Quotes.of(limit) + " must be between 1 and " + PAGE_MAX);
         }
+        if (request.parameter("index") != null) {
+            return query(request, Integer.parseInt(limit));
+        }
+        if (request.parameter("at") != null || request.parameter("equals") != null || request.flag("count")) {
+            throw HttpFailure.bad("at, equals and count are for the query of an index; name one with index");
+        }
         Listing listing = listingOf(request);
+        PlainSiblingMap<?, ?, ?> siblings = maps.findSiblings(request);
+        if (siblings != null) {
+            PlainSiblingMap<?, ?, ?> map = listing.level == null ? siblings : siblings.readingAt(listing.level);
+            return request.memory().reading(() -> listSiblings(request, map, listing.range, Integer.parseInt(limit)));
+        }
         PlainMap<?, ?> found = maps.find(request);
         if (found == null) {
             maps.checkForOwn(listing.range);
@@ -72,11 +92,61 @@ final class Lists {
         return request.memory().reading(() -> new Page(request, map, listing, Integer.parseInt(limit)).fill());
     }
 
-    private static Listing listingOf(Request request) {
-        String reverse = Objects.requireNonNullElse(request.parameter("reverse"), "false");
-        if (!reverse.equals("true") && !reverse.equals("false")) {
-            throw HttpFailure.bad("reverse " + Quotes.of(reverse) + " must be true or false");
+    private Answer query(Request request, int limit) {
+        PlainIndexes.Query query = new PlainIndexes.Query(
+                request.required("index"),
+                request.parameter("at"),
+                request.parameter("equals"),
+                request.parameter("prefix"),
+                request.parameter("from"),
+                request.parameter("to"),
+                request.flag("reverse"),
+                request.parameter("cursor"));
+        ConsistencyLevel level = Command.readLevelOf(request.parameter("consistency"));
+        PlainIndexes found = maps.findIndexes(request);
+        if (found == null) {
+            throw ServedMaps.noOwnMapYet();
         }
+        PlainIndexes indexes = level == null ? found : found.readingAt(level);
+        if (request.flag("count")) {
+            if (request.parameter("limit") != null) {
+                throw HttpFailure.bad("count goes without limit; it counts all results");
+            }
+            return request.answer(200, Json.object("count", indexes.count(query)));
+        }
+        return request.memory().reading(() -> {
+            Entries entries = new Entries(request, limit);
+            String cursor = entries.addAll(
+                    indexes.scan(query, limit + 1L),
+                    hit -> entries.add(
+                            hit.stored(),
+                            room -> JsonPieces.withEntry(Json.object(), indexes.entryOf(hit.stored(), room))),
+                    PlainIndexes.Hit::cursor);
+            return answer(request, entries.encoded, cursor);
+        });
+    }
+
+    private static Answer listSiblings(Request request, PlainSiblingMap<?, ?, ?> map, Range range, int limit) {
+        Function<String, @Nullable Object> keyOf = text -> ServedMaps.plainKey(request, map, text);
+        Entries entries = new Entries(request, limit);
+        List<Stored> found = map.page(range, keyOf, limit + 1);
+        while (!found.isEmpty()) {
+            String cursor = entries.addAll(
+                    found.iterator(),
+                    stored -> entries.add(
+                            stored,
+                            room -> SiblingJson.ofEntry(
+                                    request.json(), map.kind(), map.entryOf(stored, room), Json.object())),
+                    stored -> map.cursorOf(stored.key()));
+            if (cursor != null) {
+                return answer(request, entries.encoded, cursor);
+            }
+            found = map.page(range.after(entries.lastCursor.get()), keyOf, limit + 1 - entries.encoded.size());
+        }
+        return answer(request, entries.encoded, null);
+    }
+
+    private static Listing listingOf(Request request) {
         String cursor = request.parameter("cursor");
         String id = "";
         if (cursor != null && cursor.indexOf(LISTING_MARK) >= 0) {
@@ -87,7 +157,7 @@ final class Lists {
                 request.parameter("from"),
                 request.parameter("to"),
                 request.parameter("prefix"),
-                reverse.equals("true"),
+                request.flag("reverse"),
                 cursor);
         return new Listing(
                 id, ServedMaps.nameIn(request), range, Command.readLevelOf(request.parameter("consistency")));
@@ -136,8 +206,7 @@ final class Lists {
         private final PlainMap<?, ?> map;
         private final Listing listing;
         private final int limit;
-        private final List<JsonPieces> entries = new ArrayList<>();
-        private long storedBytes;
+        private final Entries entries;
 
         /** The part of the range that is behind the keys of this page. */
         private Range rest;
@@ -147,6 +216,7 @@ final class Lists {
             this.map = map;
             this.listing = listing;
             this.limit = limit;
+            this.entries = new Entries(request, limit);
             this.rest = listing.range;
         }
 
@@ -156,32 +226,24 @@ final class Lists {
             boolean isLarge =
                     ahead != null || (meanBytes == null ? map.sampleEntryBytes() : meanBytes) >= LARGE_ENTRY_BYTES;
             String cursor = isLarge ? fillByKeys(ahead == null ? listKeys() : ahead) : fillByScan();
-            if (!entries.isEmpty()) {
-                noteMeanBytes(listing.map, storedBytes / entries.size());
+            if (!entries.encoded.isEmpty()) {
+                noteMeanBytes(listing.map, entries.storedBytes / entries.encoded.size());
             }
-            return answer(request, entries, cursor);
+            return answer(request, entries.encoded, cursor);
         }
 
         /** Returns the cursor. */
         private @Nullable String fillByScan() {
             // One more tells whether there is something behind the page.
             Iterator<Stored> found = map.scan(rest, this::plainKey, limit + 1L);
-            Key last = null;
-            while (found.hasNext()) {
-                Stored next = found.next();
-                if (isFull() || !add(next)) {
-                    return map.cursorOf(Objects.requireNonNull(last));
-                }
-                last = next.key();
-            }
-            return null;
+            return entries.addAll(found, this::add, stored -> map.cursorOf(stored.key()));
         }
 
         /** Returns the cursor. */
         private @Nullable String fillByKeys(KeysAhead first) {
             for (KeysAhead ahead = first; !ahead.keys.isEmpty(); ahead = listKeys()) {
                 for (int i = 0; i < ahead.keys.size(); i++) {
-                    if (isFull() || !addIfPresent(ahead.keys.get(i))) {
+                    if (entries.isFull() || !addIfPresent(ahead.keys.get(i))) {
                         String id = Long.toHexString(UUID.randomUUID().getLeastSignificantBits());
                         List<Key> left = List.copyOf(ahead.keys.subList(i, ahead.keys.size()));
                         forget(listing);
@@ -205,23 +267,56 @@ final class Lists {
             return ServedMaps.plainKey(request, map, text);
         }
 
-        private boolean isFull() {
-            return entries.size() == limit || storedBytes >= PAGE_BYTES_MAX;
-        }
-
         private boolean addIfPresent(Key key) {
             Stored stored = map.find(key);
             return stored == null || add(stored);
         }
 
-        /** Returns false if memory is short. The first entry must fit, or the client would not get on. */
         private boolean add(Stored stored) {
+            return entries.add(stored, room -> JsonPieces.withEntry(Json.object(), map.entryOf(stored, room)));
+        }
+    }
+
+    /** The encoded entries of one page. Confined to one thread. */
+    private static final class Entries {
+        final List<JsonPieces> encoded = new ArrayList<>();
+        long storedBytes;
+
+        /** Of the last entry that {@link #addAll} has added. */
+        Supplier<String> lastCursor = () -> "";
+
+        private final Request request;
+        private final int limit;
+
+        Entries(Request request, int limit) {
+            this.request = request;
+            this.limit = limit;
+        }
+
+        boolean isFull() {
+            return encoded.size() == limit || storedBytes >= PAGE_BYTES_MAX;
+        }
+
+        /** Returns the cursor of the page if an entry does not fit, and null if all were added. */
+        <T> @Nullable String addAll(Iterator<T> found, Predicate<T> adding, Function<T, String> cursorOf) {
+            while (found.hasNext()) {
+                T next = found.next();
+                if (isFull() || !adding.test(next)) {
+                    return lastCursor.get();
+                }
+                lastCursor = () -> cursorOf.apply(next);
+            }
+            return null;
+        }
+
+        /** Returns false if memory is short. The first entry must fit, or the client would not get on. */
+        boolean add(Stored stored, Function<LongConsumer, Object> decoding) {
             try {
-                entries.add(JsonPieces.ofEntry(request, map, stored, Json.object()));
+                encoded.add(JsonPieces.ofStored(request, stored.bytes(), decoding));
                 storedBytes += stored.bytes();
                 return true;
             } catch (MemoryBudget.Shortage e) {
-                if (entries.isEmpty()) {
+                if (encoded.isEmpty()) {
                     throw e;
                 }
                 return false;

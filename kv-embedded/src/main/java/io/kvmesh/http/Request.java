@@ -153,6 +153,26 @@ final class Request {
         return value;
     }
 
+    /** A parameter that is false unless it is given. */
+    boolean flag(String name) {
+        String value = parameter(name);
+        if (value != null && !value.equals("true") && !value.equals("false")) {
+            throw HttpFailure.bad(name + " " + Quotes.of(value) + " must be true or false");
+        }
+        return "true".equals(value);
+    }
+
+    /** The level of consistency that the query or the body names. */
+    @Nullable
+    String level(Fields ofBody) {
+        String inQuery = parameter("consistency");
+        String inBody = ofBody.text("consistency");
+        if (inQuery != null && inBody != null && !inQuery.equalsIgnoreCase(inBody)) {
+            throw HttpFailure.bad("the query and the body name different levels of consistency");
+        }
+        return inQuery == null ? inBody : inQuery;
+    }
+
     /** The body as JSON; an empty object if it is missing, blank or null. */
     Object plain() {
         return plain(0);
@@ -224,6 +244,12 @@ final class Request {
     /** The parameters and the texts among the fields of the body, which are what messages of the library quote. */
     List<String> inputs() {
         List<String> inputs = new ArrayList<>(parameters.values());
+        String index = parameters.getOrDefault("index", parameters.get("path"));
+        if (index != null) {
+            // A message may quote one field, type or step of the name of an index.
+            inputs.addAll(List.of(index.split("[,:]", -1)));
+            inputs.addAll(List.of(index.split("[,:.]", -1)));
+        }
         if (parsed instanceof Map<?, ?> fields) {
             fields.values().stream().filter(String.class::isInstance).forEach(text -> inputs.add((String) text));
         }

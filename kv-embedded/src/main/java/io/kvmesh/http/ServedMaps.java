@@ -3,10 +3,13 @@ package io.kvmesh.http;
 import io.kvmesh.api.CodecException;
 import io.kvmesh.api.KvConfig;
 import io.kvmesh.codec.Codecs;
+import io.kvmesh.map.PlainIndexes;
 import io.kvmesh.map.PlainMap;
+import io.kvmesh.map.PlainSiblingMap;
 import io.kvmesh.node.Node;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
@@ -19,6 +22,9 @@ import org.jspecify.annotations.Nullable;
 final class ServedMaps {
     /** The map of {@code /api/v1/kv}: texts to bytes. */
     static final String OWN_MAP = "kv.http";
+
+    /** The kind of a map without siblings. */
+    static final String ORDINARY = "ordinary";
 
     private final Node node;
     private final KvConfig config;
@@ -38,6 +44,15 @@ final class ServedMaps {
                 404, "no_such_map", "there is no map " + Quotes.of(name) + "; /api/v1/maps lists the maps");
     }
 
+    /** For a request that needs {@link #OWN_MAP}, and is none that creates it. */
+    static HttpFailure noOwnMapYet() {
+        return new HttpFailure(404, "no_such_map", "there is no map '" + OWN_MAP + "' yet; its first value creates it");
+    }
+
+    static @Nullable Object plainKey(Request request, PlainSiblingMap<?, ?, ?> map, String text) {
+        return map.hasRecordKeys() ? request.parse(text) : text;
+    }
+
     /** The plain key that a text in a path or a query stands for. */
     static @Nullable Object plainKey(Request request, @Nullable PlainMap<?, ?> map, String text) {
         return map != null && map.hasRecordKeys() ? request.parse(text) : text;
@@ -52,6 +67,28 @@ final class ServedMaps {
             throw noSuchMap(name);
         }
         return map;
+    }
+
+    /** Returns null unless the request names a map with siblings. {@link #find} refuses such a map. */
+    @Nullable
+    PlainSiblingMap<?, ?, ?> findSiblings(Request request) {
+        String name = nameIn(request);
+        return name.equals(OWN_MAP) ? null : node.siblings().plain(name);
+    }
+
+    /** Returns null for {@link #OWN_MAP} while that does not exist. */
+    @Nullable
+    PlainIndexes findIndexes(Request request) {
+        String name = nameIn(request);
+        PlainIndexes indexes = node.plainIndexes(name);
+        if (indexes == null && !name.equals(OWN_MAP)) {
+            throw noSuchMap(name);
+        }
+        return indexes;
+    }
+
+    Map<String, @Nullable Object> typesOf(PlainSiblingMap<?, ?, ?> map) {
+        return SiblingJson.typesOf(map.shape(), codecs.plain().shapeOf(Long.class));
     }
 
     PlainMap<?, ?> createOwn() {

@@ -105,8 +105,14 @@ final class Wire {
         boolean isHead = head.getMethod().equals("HEAD");
         Body body = new Body(head, client, limits, buffer, in, bytes -> in.leftBytes = bytes);
         Answer answer = handler.apply(new Request(isHead ? "GET" : head.getMethod(), target, head, client, body, json));
+        boolean isHttp11 = HttpVersion.HTTP_1_1.equals(head.getVersion());
+        Answer.Streamed streamed = answer.streamed();
+        if (streamed != null) {
+            stream(answer, streamed, isHttp11 ? Chunks.Framing.CHUNKED : Chunks.Framing.UNTIL_CLOSE, isHead);
+            return false;
+        }
         boolean goesOn = body.isRead()
-                && HttpVersion.HTTP_1_1.equals(head.getVersion())
+                && isHttp11
                 && Stream.of(head.getHeaders("Connection"))
                         .noneMatch(
                                 line -> line.getValue().toLowerCase(Locale.ROOT).contains("close"));
@@ -115,6 +121,21 @@ final class Wire {
         client.memory().trim();
         write(answer, !isHead && answer.status() != 304, goesOn);
         return goesOn;
+    }
+
+    private void stream(Answer answer, Answer.Streamed body, Chunks.Framing framing, boolean isHead)
+            throws IOException {
+        try (body) {
+            write(
+                    framing == Chunks.Framing.CHUNKED ? answer.with("Transfer-Encoding", "chunked") : answer,
+                    false,
+                    false);
+            if (!isHead) {
+                Chunks out = new Chunks(client, framing);
+                body.writeTo(out);
+                out.finish();
+            }
+        }
     }
 
     private HttpFailure headTooLarge() {
@@ -134,6 +155,8 @@ final class Wire {
         head.append("\r\nDate: ").append(date());
         if (answer.status() != 304) {
             head.append("\r\nContent-Type: ").append(answer.contentType());
+        }
+        if (answer.status() != 304 && answer.streamed() == null) {
             head.append("\r\nContent-Length: ").append(answer.length());
         }
         head.append(goesOn ? "\r\n" : "\r\nConnection: close\r\n").append(FIXED_HEADERS);

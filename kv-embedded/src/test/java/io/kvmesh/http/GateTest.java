@@ -133,6 +133,7 @@ class GateTest {
             Http http = new Http(
                     store.httpAddress().orElseThrow(),
                     HttpClient.newBuilder().sslContext(tls).build());
+            store.counterMap("sums", String.class);
             assertThat(http.address()).hasScheme("https");
             assertThat(http.get("/health/ready").status()).isEqualTo(200);
             assertThat(http.get("/").header("WWW-Authenticate")).startsWith("Basic");
@@ -142,14 +143,20 @@ class GateTest {
                                 http.post("/api/v1/kv/batch", "{'operations':[{'type':'get','key':'k'}]}", token),
                                 http.post("/api/v1/kv/batch", "{'operations':[{'type':'delete','key':'k'}]}", token),
                                 http.put("/api/v1/kv/k", "{'value':''}", token),
+                                http.send("PATCH", "/api/v1/maps/sums/k", "{'add':1}", token),
+                                http.post(
+                                        "/api/v1/maps/sums/batch",
+                                        "{'operations':[{'type':'replace','key':'k','value':1}]}",
+                                        token),
+                                http.send("DELETE", "/api/v1/indexes/kv.http/@value", "", token),
                                 http.post("/api/v1/admin/compact", "{'map':'a\\nINFO forged\\u2028'}", token))
                         .map(Reply::status)
                         .toList();
             };
-            assertThat(statuses.apply("guess")).containsExactly(401, 401, 401, 401);
-            assertThat(statuses.apply(READER)).containsExactly(200, 403, 403, 403);
-            assertThat(statuses.apply(WRITER)).containsExactly(200, 200, 200, 403);
-            assertThat(statuses.apply(ADMIN)).containsExactly(200, 200, 200, 404);
+            assertThat(statuses.apply("guess")).containsExactly(401, 401, 401, 401, 401, 401, 401);
+            assertThat(statuses.apply(READER)).containsExactly(200, 403, 403, 403, 403, 403, 403);
+            assertThat(statuses.apply(WRITER)).containsExactly(200, 200, 200, 200, 200, 403, 403);
+            assertThat(statuses.apply(ADMIN)).containsExactly(200, 200, 200, 200, 200, 404, 404);
         } finally {
             audit.detachAppender(log);
             audit.setLevel(null);
@@ -157,6 +164,8 @@ class GateTest {
         assertThat(log.list.stream().map(ILoggingEvent::getFormattedMessage))
                 .anyMatch(line ->
                         line.startsWith("token 'writer' at 127.0.0.1 was refused \"POST /api/v1/admin/compact\""))
+                .anyMatch(line -> line.startsWith("token 'writer' at 127.0.0.1 was refused \"DELETE /api/v1/indexes/"))
+                .anyMatch(line -> line.startsWith("token 'ada' at 127.0.0.1 asks for \"DELETE /api/v1/indexes/"))
                 .anyMatch(line -> line.startsWith("an unknown client at 127.0.0.1 was refused \"POST /api/v1/admin/"))
                 .contains("token 'ada' at 127.0.0.1 asks for \"POST /api/v1/admin/compact\""
                         + " with {\"map\":\"a\\nINFO forged\\u2028\"}")

@@ -96,6 +96,9 @@ class OpenApiTest {
                             "/openapi.json")
                     .forEach(path -> call(200, "GET " + path, ""));
 
+            useIndexesAndWatches(mesh);
+            useSiblings(mesh);
+
             assertThat(act("repair", "{'map':'m'}").string("result", "complete"))
                     .isEqualTo("64");
             assertThat(call(200, "GET " + ADMIN + "explain?map=m&key=b", "").at("last_repair"))
@@ -133,6 +136,35 @@ class OpenApiTest {
         call(200, "GET " + map + "?limit=1", "");
         call(200, "DELETE " + map + "/a", "{'if_version':'" + changed + "'}", "If-Match", changed);
         call(404, "GET " + map + "/a", "");
+    }
+
+    private void useIndexesAndWatches(TestMesh mesh) {
+        call(200, "PUT /api/v1/indexes/m/@value", "");
+        assertThat(call(200, "GET /api/v1/maps/m?index=@value&count=true", "").at("count"))
+                .isEqualTo(1L);
+        assertThat(mesh.http(1).get("/api/v1/maps/m?index=@value").each("entries", "key"))
+                .containsExactly("b");
+        call(200, "GET /api/v1/indexes/m", "");
+        call(200, "GET " + ADMIN + "maps", "");
+        call(200, "DELETE /api/v1/indexes/m/@value", "");
+        call(400, "GET /api/v1/watch/m?after=forged", "");
+    }
+
+    private void useSiblings(TestMesh mesh) {
+        call(200, "PUT /api/v1/types/carts", "{'kind':'siblings','key':'string','value':'string'}");
+        call(200, "PUT /api/v1/maps/carts/k", "{'value':'tea','context':''}");
+        mesh.http(1).put("/api/v1/maps/carts/k", "{'value':'milk'}");
+        Reply both = call(200, "GET /api/v1/maps/carts/k?consistency=ALL", "");
+        assertThat(both.string("values")).contains("tea", "milk");
+        call(200, "GET /api/v1/maps/carts", "");
+        call(200, "GET " + ADMIN + "explain?map=carts&key=k", "");
+        call(200, "DELETE /api/v1/maps/carts/k", "{'context':'" + both.string("context") + "'}");
+        call(200, "PUT /api/v1/types/users", "{'kind':'fields','key':'string','field':'string','value':'long'}");
+        call(200, "PATCH /api/v1/maps/users/k", "{'put':{'a':1},'remove':['b']}");
+        call(
+                200,
+                "POST /api/v1/maps/users/batch",
+                "{'operations':[{'type':'replace','key':'k','value':{'b':2}},{'type':'get','key':'k'}]}");
     }
 
     private void changeTheRing(TestMesh mesh) {
@@ -202,7 +234,7 @@ class OpenApiTest {
     private void check(String where, @Nullable Object value, @Nullable Object given) {
         Map<?, ?> schema = resolved(given);
         if (schema.containsKey("anyOf")) {
-            check(where, value, listOf(schema.get("anyOf")).get(value == null ? 1 : 0));
+            assertThat(listOf(schema.get("anyOf"))).anySatisfy(each -> check(where, value, each));
             return;
         }
         if (schema.containsKey("type")) {

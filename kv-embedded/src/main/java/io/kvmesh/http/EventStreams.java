@@ -1,0 +1,52 @@
+package io.kvmesh.http;
+
+import io.kvmesh.api.HttpLimits;
+import java.util.ArrayList;
+import java.util.List;
+
+/** The open event streams of one port. Guarded by its own monitor. */
+final class EventStreams {
+    /** The listener of a slow client blocks a callback thread, and the application needs the other half of those. */
+    private static final int STREAMS_MAX = 128;
+
+    private final int streamsMax;
+    private final List<EventStream> open = new ArrayList<>();
+    private boolean isClosed;
+
+    EventStreams(HttpLimits limits) {
+        // A stream keeps its thread, and the other half serves requests.
+        streamsMax = Math.min(STREAMS_MAX, limits.threads() / 2);
+    }
+
+    /** @throws HttpFailure if no more streams may be open */
+    synchronized EventStream open(Request request, EventStream.Decoder decoder) {
+        if (isClosed) {
+            throw HttpFailure.closing();
+        }
+        if (open.size() >= streamsMax) {
+            throw new HttpFailure(
+                    503,
+                    "overloaded",
+                    "this member serves " + streamsMax + " streams at once, half of the threads of httpLimits and "
+                            + STREAMS_MAX + " at most; watch a range instead of many keys, or ask another member");
+        }
+        EventStream stream = new EventStream(request, decoder, this::remove);
+        open.add(stream);
+        return stream;
+    }
+
+    private synchronized void remove(EventStream stream) {
+        open.remove(stream);
+    }
+
+    /** Tells each client that the member is being closed, and refuses further streams. */
+    synchronized void endAll() {
+        isClosed = true;
+        open.forEach(stream -> stream.end(HttpFailure.closing()));
+    }
+
+    /** Whether a stream is still open that does not wait for its client. */
+    synchronized boolean isAnyEnding() {
+        return open.stream().anyMatch(stream -> !stream.isStalled());
+    }
+}

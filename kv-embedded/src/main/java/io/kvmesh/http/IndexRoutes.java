@@ -1,0 +1,65 @@
+package io.kvmesh.http;
+
+import io.kvmesh.api.HttpRole;
+import io.kvmesh.map.PlainIndexes;
+import java.util.List;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The paths that list, create and drop indexes; {@link Lists} serves their queries. Safe for any thread. Creating and
+ * dropping are acts of an administrator, since a build loads every member, and applications rely on their indexes.
+ */
+final class IndexRoutes {
+    static final String BASE = "/api/v1/indexes/";
+
+    private final ServedMaps maps;
+
+    IndexRoutes(ServedMaps maps) {
+        this.maps = maps;
+    }
+
+    List<Route> routes() {
+        return List.of(
+                Route.get(BASE + "{map}", this::list),
+                new Route("PUT", BASE + "{map}/{path}", HttpRole.ADMIN, List.of(), this::create),
+                new Route("DELETE", BASE + "{map}/{path}", HttpRole.ADMIN, List.of(), this::drop));
+    }
+
+    private Answer list(Request request) {
+        PlainIndexes indexes = maps.findIndexes(request);
+        List<PlainIndexes.Info> all = indexes == null ? List.of() : indexes.list();
+        return request.answer(
+                200,
+                Json.object("indexes", all.stream().map(IndexRoutes::fieldsOf).toList()));
+    }
+
+    private Answer create(Request request) {
+        request.fields();
+        PlainIndexes indexes = maps.findIndexes(request);
+        if (indexes == null) {
+            throw ServedMaps.noOwnMapYet();
+        }
+        return request.answer(200, fieldsOf(indexes.create(request.required("path"))));
+    }
+
+    private Answer drop(Request request) {
+        request.fields();
+        String path = request.required("path");
+        PlainIndexes indexes = maps.findIndexes(request);
+        if (indexes == null || !indexes.drop(path)) {
+            throw new HttpFailure(
+                    404,
+                    "no_such_index",
+                    "map " + Quotes.of(ServedMaps.nameIn(request)) + " has no index " + Quotes.of(path) + "; it has "
+                            + (indexes == null ? List.of() : indexes.names()));
+        }
+        return request.answer(200, Json.object("status", "ok"));
+    }
+
+    private static Map<String, @Nullable Object> fieldsOf(PlainIndexes.Info index) {
+        Map<String, @Nullable Object> fields = Json.fieldsOf(index);
+        fields.put("ready", index.isReady());
+        return fields;
+    }
+}

@@ -1,0 +1,94 @@
+package io.kvmesh.http;
+
+import io.kvmesh.codec.PlainValues;
+import io.kvmesh.map.PlainSiblingMap;
+import io.kvmesh.map.PlainSiblingMap.Entry;
+import io.kvmesh.map.PlainSiblingMap.Item;
+import io.kvmesh.model.SiblingKind;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
+
+/** How the keys of the four kinds of map with siblings look in JSON. Stateless. */
+final class SiblingJson {
+    private static final int EXPLAINED_ITEMS_MAX = 100;
+    private static final int EXPLAINED_CHARS_MAX = 200;
+
+    private SiblingJson() {}
+
+    /** Siblings and elements are a list of {@code values}. A counter and the fields of a key are one {@code value}. */
+    static String valueField(SiblingKind kind) {
+        return kind == SiblingKind.SIBLINGS || kind == SiblingKind.SET ? "values" : "value";
+    }
+
+    static Object valueOf(Json json, SiblingKind kind, Entry entry) {
+        return switch (kind) {
+            case SIBLINGS -> entry.items().stream().map(Item::value).toList();
+            case SET -> entry.items().stream().map(Item::name).toList();
+            case COUNTER -> entry.sum();
+            case FIELDS -> {
+                Map<String, @Nullable Object> fields = Json.object();
+                entry.items().forEach(item -> fields.put(textOf(json, item.name()), item.value()));
+                yield fields;
+            }
+        };
+    }
+
+    /** A text as it is, and anything else as JSON, as a key stands in a path. */
+    static String textOf(Json json, @Nullable Object plain) {
+        return plain instanceof String text ? text : json.text(plain);
+    }
+
+    /** Adds the value, the context and the clock. */
+    static void addState(Json json, SiblingKind kind, Entry entry, Map<String, @Nullable Object> fields) {
+        fields.put(valueField(kind), valueOf(json, kind, entry));
+        fields.put("context", entry.context().toString());
+        fields.put("clock", entry.context().clock());
+    }
+
+    /** Adds all fields of an entry to those that stand in front of them, and returns these. */
+    static Map<String, @Nullable Object> ofEntry(
+            Json json, SiblingKind kind, Entry entry, Map<String, @Nullable Object> fields) {
+        fields.put("key", entry.key());
+        addState(json, kind, entry, fields);
+        fields.put("ttl_remaining", JsonPieces.secondsOf(entry.timeLeft()));
+        return fields;
+    }
+
+    /** The first items of a key with their writers and clocks, each cut to its beginning. */
+    static Map<String, @Nullable Object> explained(Json json, SiblingKind kind, Entry entry) {
+        List<Map<String, @Nullable Object>> items = entry.items().stream()
+                .limit(EXPLAINED_ITEMS_MAX)
+                .map(item -> Json.object(
+                        "name", kind.hasNames() ? beginningOf(json, item.name()) : null,
+                        "value", kind == SiblingKind.SET ? null : beginningOf(json, item.value()),
+                        "member", item.member(),
+                        "written", Instant.EPOCH.plus(item.timestampMicros(), ChronoUnit.MICROS),
+                        "clock", item.clock()))
+                .toList();
+        return Json.object(
+                "kind", kind.label(),
+                "count", entry.items().size(),
+                "items", items,
+                "clock", entry.context().clock());
+    }
+
+    private static String beginningOf(Json json, @Nullable Object plain) {
+        return Quotes.cut(textOf(json, plain), EXPLAINED_CHARS_MAX);
+    }
+
+    /** The types of a map. The elements of a set are its values. */
+    static Map<String, @Nullable Object> typesOf(PlainSiblingMap.Shape shape, PlainValues.Shape ofCounter) {
+        SiblingKind kind = shape.kind();
+        PlainValues.Shape value = kind == SiblingKind.SET ? shape.name() : shape.value();
+        Map<String, @Nullable Object> types = Json.object(
+                "kind", kind.label(), "key", shape.key(), "value", Objects.requireNonNullElse(value, ofCounter));
+        if (kind == SiblingKind.FIELDS) {
+            types.put("field", shape.name());
+        }
+        return types;
+    }
+}

@@ -1,0 +1,37 @@
+package io.kvmesh.http;
+
+import io.kvmesh.map.PlainSiblingMap;
+import java.util.function.Function;
+
+/** Serves one key of a map with siblings, on the paths that such a map shares with ordinary ones. Immutable. */
+final class SiblingRoutes {
+    private final ServedMaps maps;
+
+    SiblingRoutes(ServedMaps maps) {
+        this.maps = maps;
+    }
+
+    /** A handler for maps with siblings, which leaves the other maps to {@code ordinary}. */
+    Function<Request, Answer> or(Function<Request, Answer> ordinary) {
+        return request -> {
+            PlainSiblingMap<?, ?, ?> map = maps.findSiblings(request);
+            return map == null ? ordinary.apply(request) : answer(request, map);
+        };
+    }
+
+    private static Answer answer(Request request, PlainSiblingMap<?, ?, ?> map) {
+        if (!request.preconditions().isEmpty()) {
+            throw HttpFailure.bad("a map of kind " + map.kind().label()
+                    + " has no versions for If-Match or If-None-Match; a write replaces what its context has seen");
+        }
+        SiblingCommand.Type type = SiblingCommand.Type.valueOf(request.method);
+        Fields body = SiblingCommand.fieldsOf(request.plain(), type, map.kind(), "consistency");
+        Object key = ServedMaps.plainKey(request, map, request.required("key"));
+        SiblingCommand command = new SiblingCommand(request, map, type, key, body, request.level(body));
+        if (command.isRead()) {
+            return command.read(entry -> Json.object()).toAnswer();
+        }
+        command.write();
+        return request.answer(200, Json.object("status", "ok"));
+    }
+}

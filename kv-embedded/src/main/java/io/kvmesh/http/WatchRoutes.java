@@ -1,0 +1,136 @@
+package io.kvmesh.http;
+
+import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.api.EntryEvent;
+import io.kvmesh.api.EntryListener;
+import io.kvmesh.api.KvWatch;
+import io.kvmesh.api.WatchOptions;
+import io.kvmesh.map.PlainMap;
+import io.kvmesh.map.PlainMap.Range;
+import io.kvmesh.map.PlainMap.Stored;
+import io.kvmesh.map.PlainSiblingMap;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.Key;
+import java.util.List;
+import java.util.Map;
+import java.util.function.Function;
+import java.util.function.LongConsumer;
+import org.jspecify.annotations.Nullable;
+
+/** The path of watches, which answers with an {@link EventStream}. Safe for any thread. */
+final class WatchRoutes {
+    private final ServedMaps maps;
+    private final EventStreams streams;
+
+    WatchRoutes(ServedMaps maps, EventStreams streams) {
+        this.maps = maps;
+        this.streams = streams;
+    }
+
+    List<Route> routes() {
+        String[] query = {"key", "prefix", "from", "to", "present", "previous", "expiry", "after", "consistency"};
+        return List.of(Route.get("/api/v1/watch/{map}", this::watch, query).withPreconditions());
+    }
+
+    private Answer watch(Request request) {
+        if (!request.preconditions().isEmpty()) {
+            throw HttpFailure.bad("a watch takes neither If-Match nor If-None-Match; Last-Event-ID resumes one");
+        }
+        String key = request.parameter("key");
+        Range range =
+                new Range(request.parameter("from"), request.parameter("to"), request.parameter("prefix"), false, null);
+        if (key != null && (range.from() != null || range.to() != null || range.prefix() != null)) {
+            throw HttpFailure.bad("key goes without prefix, from and to");
+        }
+        WatchOptions options = optionsOf(request);
+        ConsistencyLevel level = Command.readLevelOf(request.parameter("consistency"));
+        PlainSiblingMap<?, ?, ?> siblings = maps.findSiblings(request);
+        if (siblings != null) {
+            PlainSiblingMap<?, ?, ?> map = level == null ? siblings : siblings.readingAt(level);
+            Function<String, @Nullable Object> keyOf = text -> ServedMaps.plainKey(request, map, text);
+            return stream(
+                    request,
+                    new OfSiblings(map, request.json(), options),
+                    to -> key == null
+                            ? map.watchStored(range, keyOf, options, to)
+                            : map.watchStored(map.key(keyOf.apply(key)), options, to));
+        }
+        PlainMap<?, ?> found = maps.find(request);
+        if (found == null) {
+            throw ServedMaps.noOwnMapYet();
+        }
+        PlainMap<?, ?> map = level == null ? found : found.readingAt(level);
+        Function<String, @Nullable Object> keyOf = text -> ServedMaps.plainKey(request, map, text);
+        return stream(
+                request,
+                new OfValues(map, options),
+                to -> key == null
+                        ? map.watchStored(range, keyOf, options, to)
+                        : map.watchStored(map.key(keyOf.apply(key)), options, to));
+    }
+
+    private static WatchOptions optionsOf(Request request) {
+        WatchOptions options = WatchOptions.DEFAULT;
+        options = request.flag("present") ? options.withPresent() : options;
+        options = request.flag("previous") ? options.withPrevious() : options;
+        options = request.flag("expiry") ? options.withExpiry() : options;
+        // A browser reconnects to the address of its first request, so the header is the later token.
+        String resumed = request.header("Last-Event-ID");
+        String token = resumed == null || resumed.isEmpty() ? request.parameter("after") : resumed;
+        return token == null ? options : options.after(token);
+    }
+
+    private Answer stream(
+            Request request, EventStream.Decoder decoder, Function<EntryListener<Key, Cell>, KvWatch> opening) {
+        EventStream stream = streams.open(request, decoder);
+        stream.start(opening);
+        // The header keeps nginx from collecting events in its buffer.
+        return Answer.streaming("text/event-stream; charset=utf-8", stream).with("X-Accel-Buffering", "no");
+    }
+
+    private record OfValues(PlainMap<?, ?> map, WatchOptions options) implements EventStream.Decoder {
+        @Override
+        public Object keyOf(Key key) {
+            return map.plainKeyOf(key);
+        }
+
+        @Override
+        public void addValues(EntryEvent<Key, Cell> event, Map<String, @Nullable Object> fields, LongConsumer room) {
+            fields.put("value", valueOf(event.key(), event.value(), room));
+            if (options.previous()) {
+                fields.put("previous", valueOf(event.key(), event.previous(), room));
+            }
+            fields.put("version", event.version());
+        }
+
+        private @Nullable Object valueOf(Key key, @Nullable Cell cell, LongConsumer room) {
+            return cell == null
+                    ? null
+                    : map.entryOf(new Stored(key, cell), room).value();
+        }
+    }
+
+    private record OfSiblings(PlainSiblingMap<?, ?, ?> map, Json json, WatchOptions options)
+            implements EventStream.Decoder {
+        @Override
+        public Object keyOf(Key key) {
+            return map.plainKeyOf(key);
+        }
+
+        @Override
+        public void addValues(EntryEvent<Key, Cell> event, Map<String, @Nullable Object> fields, LongConsumer room) {
+            Cell cell = event.value();
+            if (cell == null) {
+                fields.put(SiblingJson.valueField(map.kind()), null);
+            } else {
+                SiblingJson.addState(json, map.kind(), map.entryOf(new Stored(event.key(), cell), room), fields);
+            }
+            if (options.previous()) {
+                Cell before = event.previous();
+                PlainSiblingMap.Entry previous =
+                        before == null ? null : map.entryOf(new Stored(event.key(), before), room);
+                fields.put("previous", previous == null ? null : SiblingJson.valueOf(json, map.kind(), previous));
+            }
+        }
+    }
+}
