@@ -16,7 +16,7 @@ import org.jspecify.annotations.Nullable;
  * How the entries of one map lie in the columns of a CSV file, in both directions. Immutable.
  *
  * <p>A key is the column {@code key}. A value is the column {@code value}, or a column for each field of its class.
- * What has parts of its own stands in its cell as JSON.
+ * What has parts of its own stands in its cell as JSON, and so do all siblings, elements or fields of a key.
  */
 final class Columns {
     static final String KEY = "key";
@@ -34,21 +34,32 @@ final class Columns {
     private final Map<String, String> kinds = new LinkedHashMap<>();
 
     private final Set<String> fields;
+    private final Kind kindOfMap;
 
     /** @param types as the member tells them */
     Columns(Tree types) {
+        kindOfMap = Kind.of(types);
+        kinds.put(KEY, types.at(KEY).text("kind"));
+        if (kindOfMap != Kind.ORDINARY) {
+            fields = Set.of();
+            kinds.put(kindOfMap.valueField(), kindOfMap == Kind.COUNTER ? "integer" : "json");
+            return;
+        }
         Map<String, Tree> ofClass = types.at(VALUE).at("fields").fields();
         Set<String> names = Stream.concat(ofClass.keySet().stream(), Stream.of(KEY, TTL))
                 .map(Columns::folded)
                 .collect(Collectors.toSet());
         // Where a field could be taken for another column, the value stays whole.
         fields = names.size() == ofClass.size() + 2 ? ofClass.keySet() : Set.of();
-        kinds.put(KEY, types.at(KEY).text("kind"));
         fields.forEach(field -> kinds.put(field, types.at(VALUE).at("fields").text(field)));
         if (fields.isEmpty()) {
             kinds.put(VALUE, types.at(VALUE).text("kind"));
         }
         kinds.put(TTL, "integer");
+    }
+
+    Kind kind() {
+        return kindOfMap;
     }
 
     List<String> names() {
@@ -108,6 +119,9 @@ final class Columns {
                 throw new IllegalArgumentException("column '" + name + "': " + e.getMessage(), e);
             }
         });
+        if (kindOfMap != Kind.ORDINARY) {
+            return plain;
+        }
         Object key = plain.remove(KEY);
         Object ttl = plain.remove(TTL);
         if (!fields.isEmpty()) {

@@ -2,8 +2,11 @@ package io.kvmesh.cli;
 
 import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.http.Json;
+import java.util.Collections;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -13,6 +16,19 @@ import picocli.CommandLine.Parameters;
 /** The verbs for maps and single entries. Keys go in a batch, where no key is too long or odd for a path. */
 final class Entries {
     private Entries() {}
+
+    /** What an entry or an event of any kind of map has under its key. */
+    static Tree valueOf(Tree entry) {
+        return entry.at(entry.at("values").isMissing() ? "value" : "values");
+    }
+
+    static long wholeNumber(String text) {
+        try {
+            return Long.parseLong(text);
+        } catch (NumberFormatException e) {
+            throw new Failure(Failure.USAGE, "a counter takes a whole number, not " + Output.quoted(text));
+        }
+    }
 
     /** A verb for one map. */
     abstract static class OfMap extends Kv.Remote {
@@ -58,18 +74,30 @@ final class Entries {
 
         /** Does one operation of these fields, and returns its result. */
         Tree operate(@Nullable Object... fields) {
+            return operate(Json.object(fields));
+        }
+
+        Tree operate(Map<String, @Nullable Object> operation) {
             Tree result;
             try {
                 result = member.send(
                                 "POST",
                                 path() + "/batch",
-                                Json.object("operations", List.of(Json.object(fields)), "consistency", levelName()))
+                                Json.object("operations", List.of(operation), "consistency", levelName()))
                         .list("results")
                         .get(0);
             } catch (Failure e) {
                 throw new Failure(e.exitCode, reasonOf(e));
             }
             return requireDone(result);
+        }
+
+        /** Refuses an option that was given for a map whose kind would ignore it. */
+        void refuseIf(boolean isGiven, String option) {
+            if (isGiven) {
+                throw new Failure(
+                        Failure.USAGE, "map '" + map + "' is of kind " + Kind.of(types()) + ", and takes no " + option);
+            }
         }
 
         /** Without the number of the operation, which says nothing to a user. */
@@ -87,12 +115,12 @@ final class Entries {
             return result;
         }
 
-        /** Goes through entries page by page. The query has name, value, name, value. */
-        long walk(long limit, Consumer<Tree> reader, @Nullable Object... query) {
+        /** Goes through entries page by page. */
+        long walk(long limit, Consumer<Tree> reader, Map<String, @Nullable Object> query) {
             long count = 0;
             String cursor = null;
             do {
-                Map<String, @Nullable Object> asked = Json.object(query);
+                Map<String, @Nullable Object> asked = new LinkedHashMap<>(query);
                 asked.putAll(Json.object(
                         "limit", Math.min(10_000, limit - count), "cursor", cursor, "consistency", levelName()));
                 Tree page = member.get(path() + Member.query(asked));
@@ -129,20 +157,42 @@ final class Entries {
         @Option(
                 names = "--value",
                 paramLabel = "TYPE",
-                description = "The same, or the full name of a class that the member has registered.")
-        String value = "string";
+                description =
+                        "The same, or the full name of a class that the member has registered. Of a set: its elements.")
+        @Nullable
+        String value;
+
+        @Option(names = "--kind", description = "ordinary (default), siblings, counter, set or fields.")
+        Kind kind = Kind.ORDINARY;
+
+        @Option(names = "--field", paramLabel = "TYPE", description = "Of the names of fields. Default: string.")
+        @Nullable
+        String field;
 
         @Override
         public Integer call() {
-            Tree types = member.send("PUT", "types/" + Member.escaped(map), Json.object("key", key, "value", value));
+            String values = Objects.requireNonNullElse(value, kind == Kind.COUNTER ? "long" : "string");
+            // An older member refuses the fields that it does not know.
+            Map<String, @Nullable Object> asked = Json.object("key", key, "value", values);
+            if (kind != Kind.ORDINARY) {
+                asked.put("kind", kind.toString());
+            }
+            if (kind == Kind.FIELDS || field != null) {
+                asked.put("field", Objects.requireNonNullElse(field, "string"));
+            }
+            Tree types = member.send("PUT", "types/" + Member.escaped(map), asked);
             output.result(
                     types.plain(),
-                    () -> output.line("Map '" + map + "' has keys of " + key + " and values of " + value + "."));
+                    () -> output.line(
+                            "Map '" + map + "' " + (kind == Kind.ORDINARY ? "" : "is of kind " + kind + ", and ")
+                                    + "has keys of " + key + " and values of " + values + "."));
             return 0;
         }
     }
 
-    @Command(name = "get", description = "Prints the value of a key. Exits with 1 if there is none.")
+    @Command(
+            name = "get",
+            description = "Prints the value of a key, or a line for each sibling. Exits with 1 if there is none.")
     static final class Get extends OfMap {
         @Parameters(index = "1", paramLabel = "KEY")
         String key = "";
@@ -153,8 +203,28 @@ final class Entries {
             if (result.text("status").equals("not_found")) {
                 throw new Failure(Failure.NO, "map '" + map + "' has no key " + Output.quoted(key));
             }
-            output.result(result.plain(), () -> output.value(output.shown(result.at("value"))));
+            output.result(result.plain(), () -> print(result));
             return 0;
+        }
+
+        private void print(Tree entry) {
+            Kind kind = Kind.of(types());
+            List<Tree> values = entry.list("values");
+            if (kind == Kind.FIELDS) {
+                entry.at("value")
+                        .fields()
+                        .forEach((name, value) -> output.out()
+                                .println(Output.visible(name) + "\t" + Output.visible(output.shown(value))));
+            } else if (kind == Kind.SET || values.size() > 1) {
+                values.forEach(value -> output.line(output.shown(value)));
+            } else {
+                output.value(output.shown(values.isEmpty() ? entry.at("value") : values.get(0)));
+            }
+            if (kind == Kind.SIBLINGS) {
+                output.out().flush();
+                output.note((values.size() == 1 ? "1 value" : values.size() + " siblings")
+                        + ", which a put replaces with" + " --context " + entry.text("context"));
+            }
         }
     }
 
@@ -168,7 +238,8 @@ final class Entries {
         @Parameters(
                 index = "2",
                 paramLabel = "VALUE",
-                description = "A text or a number as it is, bytes in base64, an object as JSON.")
+                description = "A text or a number as it is, bytes in base64, an object as JSON."
+                        + " A whole set is a JSON list, and the fields of a key are an object.")
         String value = "";
 
         @Option(
@@ -185,8 +256,24 @@ final class Entries {
         @Nullable
         String ifVersion;
 
+        @Option(
+                names = "--context",
+                description = "With siblings: replace the values that this get has shown. Default: add a sibling.")
+        @Nullable
+        String context;
+
+        @Option(names = "--replace", description = "With siblings: replace the values that the key has now.")
+        boolean replace;
+
         @Override
         public Integer call() {
+            Kind kind = Kind.of(types());
+            refuseIf(kind != Kind.SIBLINGS && (context != null || replace), "--context or --replace");
+            if (kind != Kind.ORDINARY) {
+                refuseIf(ttl != null || ifNotExists || ifVersion != null, "--ttl, --if-not-exists or --if-version");
+                output.result(putWithSiblings(kind).plain(), () -> {});
+                return 0;
+            }
             Tree result = operate(
                     "type",
                     "put",
@@ -211,6 +298,31 @@ final class Entries {
             output.result(result.plain(), () -> output.line(result.text("version")));
             return 0;
         }
+
+        private Tree putWithSiblings(Kind kind) {
+            if (replace && context != null) {
+                throw new Failure(Failure.USAGE, "--context and --replace exclude each other");
+            }
+            Object plainKey = plainOf("key", key);
+            if (kind == Kind.SIBLINGS && !replace) {
+                return operate("type", "put", "key", plainKey, "value", plainOf("value", value), "context", context);
+            }
+            Object whole = switch (kind) {
+                case COUNTER -> wholeNumber(value);
+                case SET -> parsed("a JSON list of all elements; 'kv patch' adds one");
+                case FIELDS -> parsed("a JSON object of all fields; 'kv patch' puts one");
+                case SIBLINGS, ORDINARY -> Collections.singletonList(plainOf("value", value));
+            };
+            return operate("type", "replace", "key", plainKey, kind.valueField(), whole);
+        }
+
+        private @Nullable Object parsed(String wanted) {
+            try {
+                return output.json.parse(value);
+            } catch (IllegalArgumentException e) {
+                throw new Failure(Failure.USAGE, "the value " + Output.quoted(value) + " must be " + wanted);
+            }
+        }
     }
 
     @Command(name = "delete", description = "Deletes a key, whether or not it has a value.")
@@ -218,15 +330,51 @@ final class Entries {
         @Parameters(index = "1", paramLabel = "KEY")
         String key = "";
 
+        @Option(
+                names = "--context",
+                description = "With siblings: delete only what this get has shown. Default: what the key has now.")
+        @Nullable
+        String context;
+
         @Override
         public Integer call() {
-            output.result(operate("type", "delete", "key", plainOf("key", key)).plain(), () -> {});
+            Kind kind = Kind.of(types());
+            refuseIf(context != null && (kind == Kind.ORDINARY || kind == Kind.COUNTER), "--context");
+            Object plainKey = plainOf("key", key);
+            Tree result = switch (kind) {
+                case ORDINARY, COUNTER -> operate("type", "delete", "key", plainKey);
+                case SIBLINGS, SET, FIELDS -> {
+                    String seen = context == null
+                            ? operate("type", "get", "key", plainKey).text("context")
+                            : context;
+                    yield operate("type", "delete", "key", plainKey, "context", seen);
+                }
+            };
+            output.result(result.plain(), () -> {});
             return 0;
         }
     }
 
     @Command(name = "scan", description = "Prints entries in the order of their keys, a line each: key, tab, value.")
     static final class Scan extends OfMap {
+        @Option(
+                names = "--index",
+                paramLabel = "PATH",
+                description = "Query this index. The order, --prefix, --from and --to are then those of its terms.")
+        @Nullable
+        String index;
+
+        @Option(names = "--equals", paramLabel = "TERM", description = "With --index: only this term.")
+        @Nullable
+        String equalTo;
+
+        @Option(names = "--at", paramLabel = "TERM", description = "With an index of two fields: the first one.")
+        @Nullable
+        String at;
+
+        @Option(names = "--count", description = "With --index: only print the number of results.")
+        boolean count;
+
         @Option(names = "--prefix", description = "Only keys that begin so.")
         @Nullable
         String prefix;
@@ -249,13 +397,27 @@ final class Entries {
 
         @Override
         public Integer call() {
+            if (index == null && (equalTo != null || at != null || count)) {
+                throw new Failure(Failure.USAGE, "--equals, --at and --count need --index");
+            }
+            Map<String, @Nullable Object> query = Json.object("prefix", prefix, "from", from, "to", to);
+            query.putAll(Json.object("reverse", reverse, "index", index, "equals", equalTo, "at", at));
+            if (count && limit != Long.MAX_VALUE) {
+                throw new Failure(Failure.USAGE, "--count counts all results, and takes no --limit");
+            }
+            if (count) {
+                query.putAll(Json.object("count", true, "consistency", levelName()));
+                Tree result = member.get(path() + Member.query(query));
+                output.result(result.plain(), () -> output.line(result.text("count")));
+                return 0;
+            }
             Consumer<Tree> printer = entry -> output.out()
                     .println(
                             output.asJson
                                     ? output.json.text(entry.plain())
                                     : Output.visible(output.shown(entry.at("key"))) + "\t"
-                                            + Output.visible(output.shown(entry.at("value"))));
-            walk(limit, printer, "prefix", prefix, "from", from, "to", to, "reverse", reverse);
+                                            + Output.visible(output.shown(valueOf(entry))));
+            walk(limit, printer, query);
             return 0;
         }
     }

@@ -46,6 +46,9 @@ final class EntryFile {
     private static final List<String> JSON_FIELDS =
             List.of(Columns.KEY, Columns.VALUE, Columns.TTL, TTL_REMAINING, TTL_LIMIT, "version", "timestamp");
 
+    /** The same of a map with siblings, beside its value. Its keys take no ttl of their own. */
+    private static final List<String> SIBLING_FIELDS = List.of(Columns.KEY, TTL_REMAINING, "context", "clock");
+
     private static final String HOW_TO_IGNORE = "--ignore-extra-columns skips it";
 
     /** A character takes up to two bytes of the heap, and a row is copied several times on its way to the member. */
@@ -177,18 +180,18 @@ final class EntryFile {
     }
 
     /** Reads one object on each line, an array of objects, or indented objects that follow each other. */
-    void readJson(Reading reading) throws IOException {
+    void readJson(Kind kind, Reading reading) throws IOException {
         boolean spansLines = head().matches("(?s)(\\[|\\{\\h*\\R).*");
         AtomicLong line = new AtomicLong(1);
         try (RowLimit text = new RowLimit(open(), rowCharsMax)) {
             if (spansLines) {
                 json.parseEach(text, (plain, start) -> {
                     line.set(start);
-                    reading.accept(start, checkedEntryOf(start, plain));
+                    reading.accept(start, checkedEntryOf(start, plain, kind));
                     text.startRow();
                 });
             } else {
-                readLines(text, line, reading);
+                readLines(text, line, kind, reading);
             }
         } catch (RowLimit.Exceeded e) {
             throw tooLong(line.get(), spansLines ? "an entry from here on" : "the line");
@@ -201,37 +204,38 @@ final class EntryFile {
         }
     }
 
-    private void readLines(RowLimit text, AtomicLong number, Reading reading) throws IOException {
+    private void readLines(RowLimit text, AtomicLong number, Kind kind, Reading reading) throws IOException {
         BufferedReader lines = new BufferedReader(text);
         for (String line = lines.readLine(); line != null; line = lines.readLine()) {
             // Files that were joined have a mark in their middle.
             String bare = line.replaceFirst("^\uFEFF", "").strip();
             if (!bare.isEmpty()) {
-                reading.accept(number.get(), checkedEntryOf(number.get(), json.parse(bare)));
+                reading.accept(number.get(), checkedEntryOf(number.get(), json.parse(bare), kind));
             }
             number.incrementAndGet();
             text.startRow();
         }
     }
 
-    private Map<String, @Nullable Object> checkedEntryOf(long line, @Nullable Object plain) {
+    private Map<String, @Nullable Object> checkedEntryOf(long line, @Nullable Object plain, Kind kind) {
         Tree entry = new Tree(plain);
+        String rule = kind == Kind.ORDINARY
+                ? "an entry must be an object of key, value and perhaps ttl"
+                : "an entry of a map of kind " + kind + " must be an object of key and " + kind.valueField();
         if (entry.fields().isEmpty()) {
-            throw wrong(line, "an entry must be an object of key, value and perhaps ttl");
+            throw wrong(line, rule);
         }
         for (String field : entry.fields().keySet()) {
-            if (JSON_FIELDS.contains(field)) {
+            if (field.equals(kind.valueField())
+                    || (kind == Kind.ORDINARY ? JSON_FIELDS : SIBLING_FIELDS).contains(field)) {
                 continue;
             }
             if (!ignoresExtraColumns) {
-                throw wrong(
-                        line,
-                        "an entry must be an object of key, value and perhaps ttl, and this one has "
-                                + Output.quoted(field) + "; " + HOW_TO_IGNORE);
+                throw wrong(line, rule + ", and this one has " + Output.quoted(field) + "; " + HOW_TO_IGNORE);
             }
             ignore(field);
         }
-        return entryOf(entry);
+        return entryOf(entry, kind);
     }
 
     /**
@@ -239,7 +243,15 @@ final class EntryFile {
      * gets the ttl 0, since a write without a ttl would give it that of the map. An entry with an idle time gets only
      * the rest of its TTL, if it has one: its present expiry would become a limit that reads cannot extend.
      */
-    static Map<String, @Nullable Object> entryOf(Tree entry) {
+    static Map<String, @Nullable Object> entryOf(Tree entry, Kind kind) {
+        if (kind != Kind.ORDINARY) {
+            String field = kind.valueField();
+            return Json.object(
+                    Columns.KEY,
+                    entry.at(Columns.KEY).plain(),
+                    field,
+                    entry.at(field).plain());
+        }
         Object ttl = entry.at(Columns.TTL).plain();
         if (ttl == null && entry.fields().containsKey(TTL_LIMIT)) {
             ttl = entry.at(TTL_LIMIT).plain();

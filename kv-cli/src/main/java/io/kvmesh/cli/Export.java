@@ -11,6 +11,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Consumer;
 import org.apache.commons.csv.CSVFormat;
 import org.apache.commons.csv.CSVPrinter;
 import org.apache.commons.csv.QuoteMode;
@@ -96,8 +97,8 @@ final class Export extends Entries.OfMap {
         boolean isArray = format == Format.JSON;
         AtomicBoolean isFirst = new AtomicBoolean(true);
         text.write(isArray ? "[" : "");
-        long count = walk(Long.MAX_VALUE, listed -> {
-            Map<String, @Nullable Object> entry = EntryFile.entryOf(listed);
+        Consumer<Tree> writer = listed -> {
+            Map<String, @Nullable Object> entry = EntryFile.entryOf(listed, columns.kind());
             entry.remove(Columns.TTL, null);
             try {
                 if (csv != null) {
@@ -110,7 +111,8 @@ final class Export extends Entries.OfMap {
             } catch (IOException e) {
                 throw new UncheckedIOException(e);
             }
-        });
+        };
+        long count = walk(Long.MAX_VALUE, writer, Json.object());
         text.write(isArray ? "\n]\n" : "");
         return count;
     }

@@ -136,8 +136,9 @@ final class Import extends Entries.OfMap {
      */
     private long pass(EntryFile source, @Nullable Columns columns, long total) throws IOException {
         count = 0;
+        Kind kind = Kind.of(types());
         EntryFile.Reading reading = (line, entry) -> {
-            entry.put("type", "put");
+            entry.put("type", kind == Kind.ORDINARY ? "put" : "replace");
             int chars = output.json.text(entry).length();
             // A large entry goes alone, so that the entries before it do not push the request over the member's limit.
             if (chars >= BATCH_CHARS && !batch.isEmpty()) {
@@ -151,7 +152,7 @@ final class Import extends Entries.OfMap {
             }
         };
         if (columns == null) {
-            source.readJson(reading);
+            source.readJson(kind, reading);
         } else {
             NumberCell.Mark named = decimalMark == ',' ? NumberCell.Mark.COMMA : NumberCell.Mark.POINT;
             source.readCsv(columns, decimalMark == 0 ? NumberCell.Mark.UNKNOWN : named, reading);

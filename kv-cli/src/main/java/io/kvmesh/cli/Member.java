@@ -2,6 +2,7 @@ package io.kvmesh.cli;
 
 import io.kvmesh.http.Json;
 import java.io.IOException;
+import java.io.InputStream;
 import java.net.ConnectException;
 import java.net.URI;
 import java.net.URLEncoder;
@@ -72,6 +73,24 @@ final class Member {
 
     /** @throws Failure unless the member answers with success */
     Tree send(String method, String path, @Nullable Object body) {
+        HttpResponse<String> response = exchange(method, path, body, HttpResponse.BodyHandlers.ofString());
+        return answerOf(response.statusCode(), response.body());
+    }
+
+    /** @throws Failure unless the member answers with a stream of events */
+    Events stream(String path) throws IOException {
+        HttpResponse<InputStream> response = exchange("GET", path, null, HttpResponse.BodyHandlers.ofInputStream());
+        if (response.headers().firstValue("Content-Type").orElse("").startsWith("text/event-stream")) {
+            return new Events(response.body());
+        }
+        try (InputStream body = response.body()) {
+            answerOf(response.statusCode(), new String(body.readAllBytes(), StandardCharsets.UTF_8));
+        }
+        throw notAsAMember(response.statusCode());
+    }
+
+    private <T> HttpResponse<T> exchange(
+            String method, String path, @Nullable Object body, HttpResponse.BodyHandler<T> reading) {
         HttpClient connected = client();
         HttpRequest.Builder request = HttpRequest.newBuilder(URI.create(base() + "/api/v1/" + path))
                 .timeout(ANSWER_TIMEOUT)
@@ -85,7 +104,7 @@ final class Member {
             request.header("Authorization", "Bearer " + token);
         }
         try {
-            return answerOf(connected.send(request.build(), HttpResponse.BodyHandlers.ofString()));
+            return connected.send(request.build(), reading);
         } catch (ConnectException e) {
             throw new Failure(
                     Failure.UNREACHABLE,
@@ -105,13 +124,16 @@ final class Member {
         }
     }
 
-    private Tree answerOf(HttpResponse<String> response) {
-        int status = response.statusCode();
+    private Failure notAsAMember(int status) {
+        return new Failure(Failure.UNREACHABLE, url + " answers " + status + ", and not as a member does");
+    }
+
+    private Tree answerOf(int status, String body) {
         Tree answer;
         try {
-            answer = new Tree(json.parse(response.body()));
+            answer = new Tree(json.parse(body));
         } catch (IllegalArgumentException e) {
-            throw new Failure(Failure.UNREACHABLE, url + " answers " + status + ", and not as a member does");
+            throw notAsAMember(status);
         }
         if (status < 300) {
             return answer;

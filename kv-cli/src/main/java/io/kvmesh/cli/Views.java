@@ -238,8 +238,25 @@ final class Views {
                 output.table(rows);
                 output.line("");
                 info.texts("reasons").forEach(output::line);
+                showSiblings(info.at("siblings"));
             });
             return 0;
+        }
+
+        private void showSiblings(Tree siblings) {
+            if (siblings.list("items").isEmpty()) {
+                return;
+            }
+            List<List<String>> rows = new ArrayList<>(List.of(List.of("Member", "Written", "Clock", "Name", "Value")));
+            siblings.list("items")
+                    .forEach(item -> rows.add(List.of(
+                            item.text("member"),
+                            item.text("written").replaceFirst("\\.\\d+Z", "Z"),
+                            item.at("clock").fields().isEmpty() ? "-" : item.text("clock"),
+                            item.at("name").isMissing() ? "-" : item.text("name"),
+                            item.text("value"))));
+            output.line("");
+            output.table(rows);
         }
     }
 
