@@ -4,7 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.kvmesh.KvStore;
+import io.kvmesh.api.Context;
+import io.kvmesh.api.Field;
 import io.kvmesh.api.KvMap;
+import io.kvmesh.api.SiblingMap;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -68,6 +71,7 @@ class ConsoleTest {
                 visit(store, 1_280, "light");
                 awaitText("1 of 1", map);
                 inspectByKeyboard(map);
+                inspectSiblings(store, map);
                 screenshot("one");
             }
             awaitText("No answer", Map.of());
@@ -185,6 +189,24 @@ class ConsoleTest {
         assertThat(script("return performance.getEntriesByType(`resource`).every(each"
                         + " => each.name.startsWith(location.origin))"))
                 .isEqualTo(true);
+    }
+
+    private void inspectSiblings(KvStore store, KvMap<String, String> map) {
+        map.index(Field.value());
+        SiblingMap<String, String> carts = store.siblingMap("carts", String.class, String.class);
+        carts.put("ada", MARKUP, Context.NONE);
+        carts.put("ada", "tea, milk", Context.NONE);
+        script("document.getElementById(`map`).value = `carts`; document.getElementById(`key`).value = `ada`;"
+                + " document.getElementById(`explain`).requestSubmit()");
+        awaitText("2 siblings", map);
+        assertThat(String.valueOf(script("return document.getElementById(`siblings`).textContent")))
+                .contains(MARKUP, store.admin().nodeId() + ": 2");
+        await().atMost(Duration.ofMinutes(1)).untilAsserted(() -> {
+            use(map);
+            assertThat(String.valueOf(script("return document.getElementById(`map-rows`).innerText")))
+                    .contains("carts\tsiblings")
+                    .containsPattern("visits\tordinary\t@value\t[^\t]*B\t[1-9][^\t]*\t[1-9]");
+        });
     }
 
     private void awaitText(String wanted, Map<String, String> map) {

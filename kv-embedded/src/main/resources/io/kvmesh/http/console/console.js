@@ -214,6 +214,46 @@ function makeChart({title, format, lines, least = 1}) {
   return points => plot.setData([points.map(point => point.time), ...lines.map(([, field]) => points.map(point => point[field]))]);
 }
 
+// ---- Maps
+
+let mapsBefore = {millis: 0, byName: new Map()};
+
+// The member tells how many calls it has counted, so a rate needs two looks. A restart begins the counts again.
+function showMaps({maps, total}) {
+  const millis = performance.now();
+  const rate = (map, calls) => {
+    const before = mapsBefore.byName.get(map.name)?.[calls];
+    const isKnown = before != null && map[calls] != null && map[calls] >= before;
+    return count(isKnown ? 1000 * (map[calls] - before) / (millis - mapsBefore.millis) : null);
+  };
+  byId('map-rows').replaceChildren(...maps.map(map => html('tr', {},
+    cell('Map', 'text', map.name),
+    cell('Kind', '', map.kind ?? NONE),
+    cell('Indexes', 'text', map.indexes.join(' · ') || NONE),
+    cell('Stored', 'n', bytes(map.stored_bytes)),
+    cell('Reads/s', 'n', rate(map, 'reads')),
+    cell('Writes/s', 'n', rate(map, 'writes')))));
+  mapsBefore = {millis, byName: new Map(maps.map(map => [map.name, map]))};
+  byId('maps-table').hidden = total === 0;
+  byId('maps-summary').textContent = total === 0 ? 'There is no map yet.'
+    : `${total > maps.length ? `The first ${maps.length} of ` : ''}${plural(total, 'map', 'maps')}. Sizes and calls are those of this member.`;
+}
+
+// Apart from the rest of the page, since the list asks other members and may be slow when they are ill.
+let isAskingForMaps = false;
+
+async function lookAtMaps() {
+  if (isAskingForMaps) return;
+  isAskingForMaps = true;
+  try {
+    showMaps(await ask('admin/maps'));
+  } catch (failure) {
+    byId('maps-summary').textContent = sentence(`the list is old (${failure.message})`);
+  } finally {
+    isAskingForMaps = false;
+  }
+}
+
 // ---- Keys
 
 function showHotKeys(keys) {
@@ -245,6 +285,34 @@ function copyRow(copy) {
     cell('Version', 'wide', copy.written ? new Date(copy.written).toLocaleString() : NONE, html('code', {}, copy.version ?? '')));
 }
 
+const clockOf = counts => Object.entries(counts).map(([member, writes]) => html('code', {}, `${member}: ${writes}`));
+
+// The word for one item, the word for many, and the columns.
+const ITEMS = {
+  siblings: ['sibling', 'siblings', [['Value', 'value']]],
+  counter: ['subtotal', 'subtotals', [['Subtotal', 'value']]],
+  set: ['element', 'elements', [['Element', 'name']]],
+  fields: ['field', 'fields', [['Field', 'name'], ['Value', 'value']]],
+};
+
+function siblingsPart(siblings) {
+  if (!siblings) return [];
+  const [one, many, columns] = ITEMS[siblings.kind];
+  const hasClocks = siblings.kind === 'siblings';
+  const title = plural(siblings.count, one, many) + (siblings.count > siblings.items.length ? `, the first ${siblings.items.length}` : '');
+  const head = [...columns.map(([label]) => label), 'Written', ...(hasClocks ? ['Clock'] : [])];
+  const row = item => html('tr', {},
+    ...columns.map(([label, field]) => cell(label, 'wide text', item[field])),
+    cell('Written', 'wide', new Date(item.written).toLocaleString(), html('code', {}, item.member)),
+    ...(hasClocks ? [cell('Clock', 'wide', ...clockOf(item.clock))] : []));
+  if (siblings.count === 0) return [html('h3', {}, title)];
+  return [
+    html('h3', {}, title),
+    html('table', {class: 'cards', id: 'siblings'},
+      html('thead', {}, html('tr', {}, ...head.map(label => html('th', {}, label)))),
+      html('tbody', {}, ...siblings.items.map(row)))];
+}
+
 async function explain(map, key) {
   try {
     const info = await ask('admin/explain?' + new URLSearchParams({map, key}));
@@ -257,7 +325,8 @@ async function explain(map, key) {
       html('table', {class: 'cards'},
         html('thead', {}, html('tr', {}, ...head.map(([label, kind]) => html('th', {class: kind}, label)))),
         html('tbody', {}, ...info.replicas.map(copyRow))),
-      html('ul', {}, ...info.reasons.map(reason => html('li', {}, reason))));
+      html('ul', {}, ...info.reasons.map(reason => html('li', {}, reason))),
+      ...siblingsPart(info.siblings));
   } catch (failure) {
     byId('explained').replaceChildren(html('p', {class: 'bad'}, sentence(failure.message)));
   }
@@ -286,7 +355,10 @@ async function look() {
 }
 
 async function lookAgainAndAgain() {
-  if (!paused && !document.hidden) await look();
+  if (!paused && !document.hidden) {
+    lookAtMaps();
+    await look();
+  }
   setTimeout(lookAgainAndAgain, LOOK_MILLIS);
 }
 
