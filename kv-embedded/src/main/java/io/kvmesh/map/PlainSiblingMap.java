@@ -157,7 +157,7 @@ public final class PlainSiblingMap<K, N, V> {
         return forms.key(plain);
     }
 
-    /** @param room see {@link PlainMap#entryOf} */
+    /** Reads a key, and tells {@code room} what it decodes, as {@link PlainMap#entryOf} does. */
     public Entry get(Key key, LongConsumer room) {
         Cell cell = access.readCell(key);
         Entry entry = entryOf(key, cell, access.stateOf(cell), room);

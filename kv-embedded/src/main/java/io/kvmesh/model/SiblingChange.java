@@ -59,7 +59,7 @@ public final class SiblingChange {
         return new SiblingChange(Action.ADD, NONE, NONE, delta, List.of());
     }
 
-    /** @param value empty for an element of a set */
+    /** Puts a field, or with an empty value an element of a set. */
     public static SiblingChange putNamed(byte[] name, byte[] value) {
         return new SiblingChange(Action.PUT_NAMED, name, value, 0, List.of());
     }

@@ -117,12 +117,12 @@ public final class SiblingState {
         this.entries = entries;
     }
 
-    /** @param sinceMicros when a writer found the key absent or expired */
+    /** The state of a key that a writer has found absent or expired at a wall time. */
     public static SiblingState empty(SiblingKind kind, long sinceMicros) {
         return new SiblingState(kind, sinceMicros, 0, 0, List.of());
     }
 
-    /** @throws CorruptDataException if these are not the bytes of a state */
+    /** Reads what {@link #encode} wrote, and throws {@link CorruptDataException} for other bytes. */
     public static SiblingState decode(byte[] bytes) {
         return SiblingFormat.decode(bytes);
     }

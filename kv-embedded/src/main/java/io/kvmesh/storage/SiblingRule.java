@@ -42,7 +42,7 @@ public final class SiblingRule implements StoreRule {
     @Override
     public void after(Key key, @Nullable Cell present, Cell stored, boolean isCopy) {
         Key known = oversized.get();
-        if (key.equals(known) && (present == null || bytesOf(stored) < bytesOf(present))) {
+        if (known != null && known.equals(key) && (present == null || bytesOf(stored) < bytesOf(present))) {
             oversized.compareAndSet(known, null);
         }
     }
