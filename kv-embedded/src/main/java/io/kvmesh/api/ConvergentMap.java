@@ -18,7 +18,7 @@ import java.util.stream.Stream;
  * A write that would let a key grow beyond 1 MiB throws {@link IllegalArgumentException}, and changes nothing. After
  * {@code KvStore.drop} all calls throw {@link IllegalStateException}.
  *
- * <p>The TTL of the {@link MapSpec} counts from the last write of a key, and ends the whole key.
+ * <p>The TTL of the {@link MapSpec} counts from the last write of a key that was no removal, and ends the whole key.
  */
 public interface ConvergentMap<K> {
     String name();

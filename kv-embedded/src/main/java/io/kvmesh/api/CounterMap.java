@@ -11,9 +11,9 @@ public interface CounterMap<K> extends ConvergentMap<K> {
     void add(K key, long delta);
 
     /**
-     * Sets a counter back to zero, as {@link #clear} does with all. It goes by timestamps, so it also removes earlier
-     * additions that this member has not seen. A member that misses it and goes on adding keeps what it has itself
-     * added to the key on that day.
+     * Reads a counter, and subtracts all additions that this read has seen; {@link #clear} does so with each counter.
+     * Concurrent additions stay, and of concurrent removals one counts. The key is no longer listed, but keeps its
+     * space until the map's TTL ends it or the map is dropped.
      */
     void remove(K key);
 

@@ -3,7 +3,6 @@ package io.kvmesh.coordinator;
 import io.kvmesh.model.Actor;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.KeyOfMap;
-import io.kvmesh.model.SiblingKind;
 import io.kvmesh.replica.SiblingWrite;
 import io.kvmesh.replica.SiblingWrite.Author;
 import java.util.LinkedHashMap;
@@ -14,18 +13,21 @@ import java.util.function.LongSupplier;
 /**
  * Gives dots to sibling writes for which no replica can be reached. Guarded by its own monitor.
  *
- * <p>This member has no copy of such a key, so each write has a new actor. A busy counter would grow by an entry for
- * each addition. The cell of a counter therefore stays in memory for a while, as the copy of its actor.
+ * <p>This member stores no copy of such a key, so each write would need a new actor, and add an entry to the key. The
+ * latest cell therefore stays in memory for a while, as the copy of its actor. The limits of a key apply to that cell.
  */
 final class DetachedWrites {
-    private static final int COUNTERS_MAX = 4_096;
-    private static final long COUNTER_NANOS = TimeUnit.MINUTES.toNanos(10);
+    private static final int COPIES_MAX = 16_384;
+    private static final long COPIES_BYTES_MAX = 16 << 20;
+    private static final long COPY_NANOS = TimeUnit.MINUTES.toNanos(10);
 
     private final CoordinatorContext context;
     private final LongSupplier random;
 
-    /** The oldest first. */
-    private final Map<KeyOfMap, Copy> counters = new LinkedHashMap<>();
+    /** The one that was written last comes last. */
+    private final Map<KeyOfMap, Copy> copies = new LinkedHashMap<>();
+
+    private long copiesBytes;
 
     private record Copy(Actor actor, Cell cell, long untilNanos) {}
 
@@ -37,17 +39,22 @@ final class DetachedWrites {
     /** See {@link SiblingWrite#applyTo}. */
     synchronized Cell cellOf(KeyOfMap key, SiblingWrite write) {
         long nowNanos = context.clock().monotonicNanos();
-        Copy known = counters.get(key);
+        Copy known = copies.get(key);
         Copy copy = known != null && nowNanos - known.untilNanos < 0 ? known : null;
         Actor actor = copy == null ? new Actor(context.self(), random.getAsLong()) : copy.actor;
         Author author = new Author(actor, context.stamps().nowMicros(), 0);
         Cell cell = write.applyTo(copy == null ? null : copy.cell, author, context.stamps());
-        if (write.kind() == SiblingKind.COUNTER) {
-            counters.put(key, new Copy(actor, cell, copy == null ? nowNanos + COUNTER_NANOS : copy.untilNanos));
-        }
-        if (counters.size() > COUNTERS_MAX) {
-            counters.remove(counters.keySet().iterator().next());
+        remove(key);
+        copies.put(key, new Copy(actor, cell, copy == null ? nowNanos + COPY_NANOS : copy.untilNanos));
+        copiesBytes += cell.value().length;
+        while (copies.size() > COPIES_MAX || copiesBytes > COPIES_BYTES_MAX) {
+            remove(copies.keySet().iterator().next());
         }
         return cell;
+    }
+
+    private void remove(KeyOfMap key) {
+        Copy removed = copies.remove(key);
+        copiesBytes -= removed == null ? 0 : removed.cell.value().length;
     }
 }

@@ -88,7 +88,7 @@ public final class PlainSiblingMap<K, N, V> {
      * One key as the application sees it.
      *
      * @param items siblings and subtotals oldest first, elements and fields in their order
-     * @param sum of a counter, with the subtotals that are no items any more; 0 for the other kinds
+     * @param sum of a counter, with pruned subtotals and less what was removed; 0 for the other kinds
      * @param context has the clock of the whole key
      * @param timeLeft null if the key has no end
      */
@@ -174,7 +174,7 @@ public final class PlainSiblingMap<K, N, V> {
     private Entry entryOf(Key key, @Nullable Cell cell, SiblingState read, LongConsumer room) {
         List<SiblingState.Item> shown = switch (kind()) {
             case SIBLINGS -> access.distinctValues(read);
-            case COUNTER -> read.items();
+            case COUNTER -> read.isRemoved() ? List.of() : read.items();
             case SET, FIELDS -> List.copyOf(access.byName(read, item -> item).values());
         };
         return new Entry(
@@ -182,7 +182,7 @@ public final class PlainSiblingMap<K, N, V> {
                 shown.stream().map(item -> plainItem(item, room)).toList(),
                 kind() == SiblingKind.COUNTER ? read.sum() : 0,
                 access.contextOf(key, read),
-                read.isEmpty() ? null : access.state().timeLeft(cell));
+                read.isRemoved() ? null : access.state().timeLeft(cell));
     }
 
     private Item plainItem(SiblingState.Item item, LongConsumer room) {

@@ -115,7 +115,10 @@ public record SiblingAccess<K, N, V>(
     <T> Map<N, T> byName(SiblingState read, Function<Item, T> decoder) {
         TreeMap<byte[], Item> latest = new TreeMap<>(Arrays::compareUnsigned);
         read.items().forEach(item -> latest.put(item.name(), item));
-        Map<N, T> decoded = new LinkedHashMap<>();
+        // Arrays are equal only to themselves, so a hash map would find none of them.
+        Map<N, T> decoded = codec.nameType() == byte[].class
+                ? new TreeMap<>((one, other) -> Arrays.compareUnsigned((byte[]) one, (byte[]) other))
+                : new LinkedHashMap<>();
         latest.forEach((name, item) -> decoded.put(codec.nameCodec().decode(name), decoder.apply(item)));
         return Collections.unmodifiableMap(decoded);
     }
@@ -143,14 +146,8 @@ public record SiblingAccess<K, N, V>(
     void reset(Key key) {
         Cell read = readCell(key);
         if (read != null && !read.isTombstone()) {
-            reset(key, read);
+            write(key, SiblingChange.reset(), read);
         }
-    }
-
-    /** Waits for all living replicas, since one that adds before it has the reset keeps its own subtotal. */
-    private void reset(Key key, Cell read) {
-        SiblingLevel level = writeLevel.isLenient() ? SiblingLevel.lenient(ConsistencyLevel.ALL) : writeLevel;
-        with(readLevel, level).write(key, SiblingChange.reset(), read);
     }
 
     void addElement(Key key, N element) {
@@ -225,7 +222,7 @@ public record SiblingAccess<K, N, V>(
         for (Iterator<Found> all = walk(found -> found); all.hasNext(); ) {
             Found found = all.next();
             if (codec.kind() == SiblingKind.COUNTER) {
-                reset(found.key(), found.cell());
+                write(found.key(), SiblingChange.reset(), found.cell());
             } else {
                 write(found.key(), SiblingChange.remove(stateOf(found.cell()).vector()), null);
             }
@@ -237,7 +234,9 @@ public record SiblingAccess<K, N, V>(
     }
 
     boolean hasItems(Cell cell) {
-        return state.isLive(cell) && !SiblingCells.isRemoval(cell);
+        return state.isLive(cell)
+                && !SiblingCells.isRemoval(cell)
+                && !(codec.kind() == SiblingKind.COUNTER && stateOf(cell).isRemoved());
     }
 
     /** Whether a scan that has failed goes on at ONE, which one side of a network partition can serve. */

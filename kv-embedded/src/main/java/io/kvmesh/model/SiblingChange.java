@@ -18,7 +18,7 @@ public final class SiblingChange {
         PUT_NAMED(3),
         /** Removes the items of an element or field. */
         REMOVE_NAMED(4),
-        /** Removes all that was added to a counter up to now. */
+        /** Subtracts all additions that the writing replica knows of. */
         RESET(5);
 
         private final int code;

@@ -3,6 +3,7 @@ package io.kvmesh.model;
 import io.kvmesh.api.CorruptDataException;
 import io.kvmesh.model.SiblingState.Entry;
 import io.kvmesh.model.SiblingState.Item;
+import io.kvmesh.model.SiblingState.Reset;
 import java.nio.BufferUnderflowException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -19,7 +20,7 @@ final class SiblingFormat {
     private static final int EMPTY_FLAG = 0x80;
 
     private static final int VARINT_BYTES_MAX = 10;
-    private static final int HEADER_BYTES_MAX = 2 + Long.BYTES + 3 * VARINT_BYTES_MAX;
+    private static final int HEADER_BYTES_MAX = 2 + Long.BYTES + 5 * VARINT_BYTES_MAX;
     private static final int ENTRY_BYTES_MIN = 3 * Long.BYTES + 3;
     private static final int ENTRY_BYTES_MAX = 3 * Long.BYTES + 3 * VARINT_BYTES_MAX;
     private static final int ITEM_BYTES_MIN = 3;
@@ -43,6 +44,10 @@ final class SiblingFormat {
         out.putLong(state.sinceMicros());
         putVarint(out, state.prunedMicros());
         putVarint(out, zigzag(state.base()));
+        if (state.kind() == SiblingKind.COUNTER) {
+            putVarint(out, state.reset().timestampMicros());
+            putVarint(out, zigzag(state.reset().total()));
+        }
         putVarint(out, state.entries().size());
         for (Entry entry : state.entries()) {
             long lastMicros = entry.last().timestampMicros();
@@ -78,6 +83,7 @@ final class SiblingFormat {
         long sinceMicros = in.getLong();
         long prunedMicros = getVarint(in);
         long base = unzigzag(getVarint(in));
+        Reset reset = kind == SiblingKind.COUNTER ? new Reset(getVarint(in), unzigzag(getVarint(in))) : Reset.NONE;
         int count = getCount(in, ENTRY_BYTES_MIN);
         List<Entry> entries = new ArrayList<>(count);
         for (int i = 0; i < count; i++) {
@@ -86,7 +92,7 @@ final class SiblingFormat {
             entries.add(entry);
         }
         require(!in.hasRemaining(), "are followed by other bytes");
-        SiblingState state = new SiblingState(kind, sinceMicros, prunedMicros, base, entries);
+        SiblingState state = new SiblingState(kind, sinceMicros, prunedMicros, base, reset, entries);
         require(state.isEmpty() == ((flags & EMPTY_FLAG) != 0), "have a wrong flag");
         return state;
     }

@@ -18,6 +18,7 @@ import java.util.function.Predicate;
  *   <li>A join keeps an item if both states have it, or the other vector does not cover it.
  *   <li>An entry without items is pruned once it has not changed since the <em>pruned</em> timestamp. The subtotals of
  *       a counter up to that timestamp are in its <em>base</em>.
+ *   <li>The reset of a counter notes the total that it has seen, and the latest reset is subtracted from the total.
  * </ol>
  *
  * <p>Source: Almeida et al., "Scalable and accurate causality tracking for eventually consistent stores", 2014.
@@ -27,6 +28,7 @@ public final class SiblingState {
     private final long sinceMicros;
     private final long prunedMicros;
     private final long base;
+    private final Reset reset;
 
     /** In the order of their actors. */
     private final List<Entry> entries;
@@ -109,7 +111,20 @@ public final class SiblingState {
         }
     }
 
-    SiblingState(SiblingKind kind, long sinceMicros, long prunedMicros, long base, List<Entry> entries) {
+    /** The latest reset of a counter, and the total of all additions that it had seen. */
+    record Reset(long timestampMicros, long total) {
+        static final Reset NONE = new Reset(0, 0);
+
+        Reset later(Reset other) {
+            boolean isLater = timestampMicros != other.timestampMicros
+                    ? timestampMicros > other.timestampMicros
+                    : total >= other.total;
+            return isLater ? this : other;
+        }
+    }
+
+    SiblingState(SiblingKind kind, long sinceMicros, long prunedMicros, long base, Reset reset, List<Entry> entries) {
+        this.reset = reset;
         this.kind = kind;
         this.sinceMicros = sinceMicros;
         this.prunedMicros = prunedMicros;
@@ -119,7 +134,7 @@ public final class SiblingState {
 
     /** The state of a key that a writer has found absent or expired at a wall time. */
     public static SiblingState empty(SiblingKind kind, long sinceMicros) {
-        return new SiblingState(kind, sinceMicros, 0, 0, List.of());
+        return new SiblingState(kind, sinceMicros, 0, 0, Reset.NONE, List.of());
     }
 
     /** Reads what {@link #encode} wrote, and throws {@link CorruptDataException} for other bytes. */
@@ -163,8 +178,18 @@ public final class SiblingState {
         return entries;
     }
 
+    Reset reset() {
+        return reset;
+    }
+
+    /** A counter that was reset is not empty: if it were forgotten, the next reset would not know its total. */
     public boolean isEmpty() {
-        return base == 0 && itemCount() == 0;
+        return base == 0 && reset.total == 0 && itemCount() == 0;
+    }
+
+    /** Whether a reader finds the key absent: it is empty, or a counter that is zero after a reset. */
+    public boolean isRemoved() {
+        return isEmpty() || (reset.timestampMicros != 0 && sum() == 0);
     }
 
     public int itemCount() {
@@ -199,7 +224,7 @@ public final class SiblingState {
 
     /** Only of a counter. Wraps around as {@code long} does. */
     public long sum() {
-        long sum = base;
+        long sum = base - reset.total;
         for (Entry entry : entries) {
             for (Item item : entry.items) {
                 sum += item.subtotal();
@@ -234,7 +259,12 @@ public final class SiblingState {
         }
         boolean hasBase = prunedMicros != other.prunedMicros ? prunedMicros > other.prunedMicros : base >= other.base;
         SiblingState pruned = hasBase ? this : other;
-        return tidied(Math.max(sinceMicros, other.sinceMicros), pruned.prunedMicros, pruned.base, joined);
+        return tidied(
+                Math.max(sinceMicros, other.sinceMicros),
+                pruned.prunedMicros,
+                pruned.base,
+                reset.later(other.reset),
+                joined);
     }
 
     private static Entry join(Entry one, Entry other) {
@@ -296,19 +326,11 @@ public final class SiblingState {
             case REMOVE_NAMED -> remove(next, item -> Arrays.equals(item.name, change.name()), micros);
             case REMOVE -> {}
             case RESET -> {
-                return reset(micros);
+                Reset later = new Reset(Math.max(micros, reset.timestampMicros + 1), sum() + reset.total);
+                return tidied(sinceMicros, prunedMicros, base, later, next);
             }
         }
-        return tidied(sinceMicros, prunedMicros, base, next);
-    }
-
-    /** The base has no dots that a vector could cover. So a reset prunes all subtotals, into a base of zero. */
-    private SiblingState reset(long nowMicros) {
-        long untilMicros = nowMicros;
-        for (Entry entry : entries) {
-            untilMicros = Math.max(untilMicros, entry.last.timestampMicros());
-        }
-        return new SiblingState(kind, sinceMicros, untilMicros, 0, List.of());
+        return tidied(sinceMicros, prunedMicros, base, reset, next);
     }
 
     /** Raises an entry to a dot of a context, also for a write that has not arrived here yet. */
@@ -373,12 +395,13 @@ public final class SiblingState {
                 folded += entry.items.get(0).subtotal();
             }
         }
-        return isChanged ? tidied(sinceMicros, untilMicros, folded, new ArrayList<>(entries)) : this;
+        return isChanged ? tidied(sinceMicros, untilMicros, folded, reset, new ArrayList<>(entries)) : this;
     }
 
-    private SiblingState tidied(long newSinceMicros, long newPrunedMicros, long newBase, List<Entry> all) {
+    private SiblingState tidied(
+            long newSinceMicros, long newPrunedMicros, long newBase, Reset newReset, List<Entry> all) {
         all.removeIf(entry -> isPruned(entry, newPrunedMicros) || isFolded(entry, newPrunedMicros));
-        return new SiblingState(kind, newSinceMicros, newPrunedMicros, newBase, all);
+        return new SiblingState(kind, newSinceMicros, newPrunedMicros, newBase, newReset, all);
     }
 
     private static boolean isPruned(Entry entry, long untilMicros) {
@@ -414,6 +437,7 @@ public final class SiblingState {
                 && sinceMicros == state.sinceMicros
                 && prunedMicros == state.prunedMicros
                 && base == state.base
+                && reset.equals(state.reset)
                 && entries.equals(state.entries);
     }
 

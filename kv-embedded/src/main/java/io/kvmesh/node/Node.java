@@ -14,7 +14,6 @@ import io.kvmesh.api.StoreException;
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.coordinator.Coordinator;
 import io.kvmesh.coordinator.CoordinatorContext;
-import io.kvmesh.coordinator.SiblingCoordinator;
 import io.kvmesh.map.Counter;
 import io.kvmesh.map.Locks;
 import io.kvmesh.map.MapFigures;
@@ -121,8 +120,7 @@ public final class Node implements AutoCloseable {
                 stamps,
                 partitioner,
                 closed::get);
-        siblings = new SiblingRegistry(
-                config, maps, new SiblingCoordinator(coordinator, environment.random()::nextLong), meters, view);
+        siblings = new SiblingRegistry(config, maps, coordinator, environment.random(), meters, view);
         locks = newLocks(new LockMembers(view, context.messenger(), this::ensureClockCompared));
         health = new HealthCheck(
                 config, engine, environment.scheduler(), mesh, watches::problems, maps.indexes(), closed::get);

@@ -10,6 +10,7 @@ import io.kvmesh.api.MapSpecMismatchException;
 import io.kvmesh.api.SetMap;
 import io.kvmesh.api.SiblingMap;
 import io.kvmesh.api.UnavailableException;
+import io.kvmesh.coordinator.Coordinator;
 import io.kvmesh.coordinator.SiblingCoordinator;
 import io.kvmesh.coordinator.SiblingLevel;
 import io.kvmesh.map.ConvergentMaps;
@@ -23,6 +24,7 @@ import io.kvmesh.metrics.MetricList;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.SiblingKind;
 import io.kvmesh.model.SiblingType;
+import io.kvmesh.runtime.RandomSource;
 import io.kvmesh.storage.StorageEngine;
 import java.time.Duration;
 import java.util.List;
@@ -46,12 +48,13 @@ public final class SiblingRegistry {
     SiblingRegistry(
             KvConfig config,
             MapRegistry maps,
-            SiblingCoordinator coordinator,
+            Coordinator coordinator,
+            RandomSource random,
             CallMeter.Kinds meters,
             Supplier<ClusterView> view) {
         this.config = config;
         this.maps = maps;
-        this.coordinator = coordinator;
+        this.coordinator = new SiblingCoordinator(coordinator, random::nextLong);
         this.meters = meters;
         this.view = view;
     }

@@ -50,13 +50,13 @@ public record SiblingWrite(
         long nowMicros = clock.nowMicros();
         SiblingState before = SiblingCells.stateOf(base, kind, nowMicros);
         requireContextOfRead(before, nowMicros);
-        SiblingState after =
-                before.apply(change, author.actor(), author.micros()).prune(author.prunedMicros());
+        SiblingState after = before.apply(change, actorFor(before, author.actor()), author.micros())
+                .prune(author.prunedMicros());
         if (kind == SiblingKind.SIBLINGS && after.itemCount() > Math.max(SIBLINGS_MAX, before.itemCount())) {
             throw new IllegalArgumentException("it has " + before.itemCount() + " siblings, and " + SIBLINGS_MAX
                     + " are allowed. Read the key, and put one value with the context of that read");
         }
-        long expiryMicros = timeToLiveMicros == Cell.NEVER ? Cell.NEVER : nowMicros + timeToLiveMicros;
+        long expiryMicros = expiryMicros(base, nowMicros);
         Cell cell = SiblingCells.written(base, after, fresh, expiryMicros);
         int bytes = cell.value().length;
         int bytesBefore = base == null || !base.isLive(nowMicros) ? 0 : base.value().length;
@@ -66,6 +66,26 @@ public record SiblingWrite(
                     + " the limit of " + CELL_BYTES_MAX + ". Replace or remove values, or spread them over more keys");
         }
         return cell;
+    }
+
+    /**
+     * A counter that has expired here may live on elsewhere. Its new subtotal must not replace the old one there, which
+     * a reset may have subtracted.
+     */
+    private Actor actorFor(SiblingState state, Actor actor) {
+        return kind == SiblingKind.COUNTER ? new Actor(actor.member(), actor.nonce() ^ state.sinceMicros()) : actor;
+    }
+
+    /** A removal does not prolong what it leaves. */
+    private long expiryMicros(@Nullable Cell base, long nowMicros) {
+        boolean removes = switch (change.action()) {
+            case REMOVE, REMOVE_NAMED, RESET -> true;
+            case PUT, PUT_NAMED, ADD -> false;
+        };
+        if (removes && base != null && base.isLive(nowMicros)) {
+            return base.expiryMicros();
+        }
+        return timeToLiveMicros == Cell.NEVER ? Cell.NEVER : nowMicros + timeToLiveMicros;
     }
 
     private void requireContextOfRead(SiblingState state, long nowMicros) {

@@ -84,6 +84,18 @@ class ConvergentMapsTest {
     }
 
     @Test
+    void arraysAreFoundAsElementsByTheirContent() {
+        try (KvStore store = open()) {
+            SetMap<String, byte[]> sets = store.setMap("sets", String.class, byte[].class);
+            sets.add("k", new byte[] {1});
+
+            assertThat(List.of(new byte[] {1}, new byte[] {2}))
+                    .extracting(sets.get("k")::contains)
+                    .containsExactly(true, false);
+        }
+    }
+
+    @Test
     void threadsLoseNoAddition() {
         try (KvStore store = open()) {
             CounterMap<String> counts = store.counterMap("counts", String.class);

@@ -63,7 +63,7 @@ class SiblingStateTest {
         byte[] value = bytes("value " + random.nextInt(10));
         return switch (read.kind()) {
             case SIBLINGS -> removes ? SiblingChange.remove(read.vector()) : SiblingChange.put(value, read.vector());
-            case COUNTER -> SiblingChange.add(random.nextInt(100) - 50);
+            case COUNTER -> removes ? SiblingChange.reset() : SiblingChange.add(random.nextInt(100) - 50);
             case SET -> removes ? SiblingChange.removeNamed(name) : SiblingChange.putNamed(name, new byte[0]);
             case FIELDS -> removes ? SiblingChange.removeNamed(name) : SiblingChange.putNamed(name, value);
         };
@@ -159,16 +159,19 @@ class SiblingStateTest {
     }
 
     @Test
-    void afterAResetOnlyAnActorThatMissedItKeepsItsSubtotal() {
-        SiblingState before = NO_COUNT.apply(SiblingChange.add(1), C, 5)
+    void aResetSubtractsWhatItHasSeenOnce() {
+        SiblingState seen = NO_COUNT.apply(SiblingChange.add(1), C, 5)
                 .prune(8)
                 .apply(SiblingChange.add(20), A, 10)
                 .apply(SiblingChange.add(300), B, 90);
-        SiblingState after = before.apply(SiblingChange.reset(), A, 50).apply(SiblingChange.add(4_000), A, 60);
+        Actor nextDay = new Actor(A.member(), 2);
+        SiblingState atA = seen.apply(SiblingChange.reset(), A, 50).apply(SiblingChange.add(4_000), nextDay, 60);
+        SiblingState atB = seen.apply(SiblingChange.add(50_000), B, 100).prune(20);
+        SiblingState atC = seen.apply(SiblingChange.reset(), C, 70);
 
-        assertThat(after.join(before).sum()).isEqualTo(4_000);
-        assertThat(after.join(before.apply(SiblingChange.add(50_000), B, 100)).sum())
-                .isEqualTo(54_300);
+        assertThat(atC.isRemoved()).isTrue();
+        assertThat(atA.join(atB).join(atC).sum()).isEqualTo(54_000);
+        assertThat(atA.apply(SiblingChange.reset(), A, 1).join(atA).sum()).isZero();
     }
 
     @Test

@@ -23,7 +23,8 @@ public final class SiblingsTarget implements FuzzTarget {
                 siblings,
                 siblings.apply(SiblingChange.remove(siblings.vector()), A, MICROS + 300),
                 two(SiblingKind.COUNTER, SiblingChange.add(-7), SiblingChange.add(9))
-                        .prune(MICROS + 150),
+                        .prune(MICROS + 150)
+                        .apply(SiblingChange.reset(), A, MICROS + 300),
                 two(SiblingKind.SET, SiblingChange.putNamed(tea, new byte[0]), SiblingChange.removeNamed(milk)),
                 two(SiblingKind.FIELDS, SiblingChange.putNamed(tea, milk), SiblingChange.putNamed(milk, tea)));
     }

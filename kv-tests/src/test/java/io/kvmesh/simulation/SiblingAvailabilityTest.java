@@ -242,13 +242,17 @@ class SiblingAvailabilityTest {
 
         cluster.member(0).losePower();
         cluster.member(0).start();
+        IntStream.range(0, 3).forEach(i -> carts(cluster, 0).put(key, "after the restart", Context.NONE));
         cluster.runFor(Duration.ofSeconds(15));
         heal(cluster);
         store(cluster, 0).admin().leave();
         cluster.runFor(Duration.ofSeconds(30));
         cluster.member(0).stop();
 
-        assertThat(carts(cluster, 1).get(key).values()).containsExactly("detached");
+        Siblings<String> found = carts(cluster, 1).get(key);
+        assertThat(found.values()).containsExactly("detached", "after the restart");
+        // Two actors of 32 bytes each.
+        assertThat(found.context().toBytes()).hasSizeLessThan(3 * 32);
     }
 
     @Tag("slow")

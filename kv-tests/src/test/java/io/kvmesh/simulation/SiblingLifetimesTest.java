@@ -91,6 +91,7 @@ class SiblingLifetimesTest {
         atB.add("k", "b");
         cluster.runFor(Duration.ofSeconds(2));
         assertThat(atA.get("k")).containsExactly("a", "b");
+        atA.remove("k", "a");
 
         cluster.runFor(Duration.ofSeconds(2));
         assertThat(atA.get("k")).isEmpty();
@@ -117,13 +118,14 @@ class SiblingLifetimesTest {
         counts.get(0).clear();
         carts(cluster, 0).clear();
         counts.get(0).add("hits", 20);
+        counts.get(2).add("hits", 300);
         away.put("ada", "concurrent", Context.NONE);
         cluster.network().heal();
         cluster.awaitAllAlive();
         cluster.runFor(Duration.ofSeconds(10));
 
         assertThat(away.get("ada").values()).containsExactly("concurrent");
-        assertThat(counts.get(2).get("hits")).isEqualTo(20);
+        assertThat(counts.get(2).get("hits")).isEqualTo(320);
     }
 
     @Tag("slow")
