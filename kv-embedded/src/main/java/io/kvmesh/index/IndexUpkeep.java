@@ -1,7 +1,9 @@
 package io.kvmesh.index;
 
+import io.kvmesh.api.CorruptDataException;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.RingEpoch;
+import io.kvmesh.replica.ScanPage;
 import io.kvmesh.replica.Sweeper;
 import io.kvmesh.replica.Sweeper.Pace;
 import io.kvmesh.storage.CellCursor;
@@ -50,8 +52,8 @@ final class IndexUpkeep {
     private int clearings;
     private RingEpoch epoch = RingEpoch.NONE;
 
-    /** @param onBuilt is told when an index has become complete */
-    record Walkers(Sweeper ofRecords, Sweeper ofEntries, Runnable onBuilt) {}
+    /** @param onChange is told when an index has become complete, or is found to be damaged */
+    record Walkers(Sweeper ofRecords, Sweeper ofEntries, Runnable onChange) {}
 
     IndexUpkeep(LocalIndex index, StorageEngine records, Walkers walkers, boolean isBuilt, long nowNanos) {
         this.index = index;
@@ -79,21 +81,28 @@ final class IndexUpkeep {
     /** Serves a request, or tells how far the build is. Reads the disk. */
     IndexRequest.Reply read(IndexRequest request) {
         int begun = attempt;
-        if (serves()) {
-            IndexRequest.Reply reply = new IndexRequest.Reply(
-                    request.partitions().isEmpty() ? LocalIndexes.NO_RESULTS : index.read(request),
-                    100,
-                    index.skippedValues.sum());
-            // Entries may have gone during the read.
-            if (serves() && attempt == begun) {
-                return reply;
+        ScanPage page = serves() ? pageOf(request) : null;
+        // Entries may have gone during the read.
+        return page != null && serves() && attempt == begun
+                ? new IndexRequest.Reply(page, 100, index.skippedValues.sum())
+                : new IndexRequest.Reply(null, builtPercent(), index.skippedValues.sum());
+    }
+
+    /** Null if a table of the index is damaged. */
+    private @Nullable ScanPage pageOf(IndexRequest request) {
+        try {
+            return request.partitions().isEmpty() ? LocalIndexes.NO_RESULTS : index.read(request);
+        } catch (CorruptDataException e) {
+            if (!index.isDamaged()) {
+                throw e;
             }
+            walkers.onChange.run();
+            return null;
         }
-        return new IndexRequest.Reply(null, builtPercent(), index.skippedValues.sum());
     }
 
     boolean serves() {
-        return isBuilt() && !hasDamage();
+        return isBuilt() && !hasDamage() && !index.isDamaged();
     }
 
     private boolean hasDamage() {
@@ -201,7 +210,7 @@ final class IndexUpkeep {
                     build = null;
                 }
             }
-            walkers.onBuilt.run();
+            walkers.onChange.run();
         }
     }
 

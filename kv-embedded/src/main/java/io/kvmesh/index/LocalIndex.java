@@ -84,6 +84,11 @@ final class LocalIndex implements StoreRule {
         entries.engine.droppedMaps().add(entryMap);
     }
 
+    /** Whether a table of the entries is known to be damaged. */
+    boolean isDamaged() {
+        return entries.engine.damages().has(entryMap);
+    }
+
     @Override
     public boolean needsPresent() {
         return true;

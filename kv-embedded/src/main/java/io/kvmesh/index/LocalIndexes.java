@@ -246,12 +246,9 @@ public final class LocalIndexes {
 
     /** An index whose own tables are damaged is removed, and then added as a missing one. */
     private void removeUnwanted() throws IOException {
-        Open present = open;
         for (IndexUpkeep upkeep : List.copyOf(indexes.values())) {
             LocalIndex index = upkeep.index;
-            if (!definitions(index.map).contains(index.definition)
-                    || upkeep.isAbandoned()
-                    || (present != null && present.entries.engine.damages().has(index.entryMap))) {
+            if (!definitions(index.map).contains(index.definition) || upkeep.isAbandoned() || index.isDamaged()) {
                 upkeep.invalidate();
                 save(false);
                 indexes.remove(index.definition.idIn(index.map));
