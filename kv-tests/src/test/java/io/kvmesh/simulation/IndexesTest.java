@@ -17,6 +17,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
@@ -109,6 +110,7 @@ class IndexesTest {
     }
 
     @Test
+    @Tag("slow")
     void aLeaderboardIsPagedThroughAnyMemberAndItsTopTakesOneRoundTrip() {
         List<KvIndex<Integer, Long, Long>> boards = IntStream.range(0, 4)
                 .mapToObj(member -> cluster.member(member).store().map("scores", Integer.class, Long.class))
@@ -154,6 +156,7 @@ class IndexesTest {
     }
 
     @Test
+    @Tag("slow")
     void longTermsAreToldApartAndBadInputIsRefused() {
         String start = "\0x".repeat(512);
         users(0).set("a", User.of(start + "a", 1));
@@ -176,6 +179,19 @@ class IndexesTest {
         assertThatThrownBy(() -> byAge.after(ofCity)).hasMessageContaining("belongs to another index");
         assertThatThrownBy(() -> byAge.after(ofMap)).hasMessageContaining("is no place in index 'age'");
         assertThatThrownBy(() -> users(0).scan(KeyRange.all()).after(ofCity)).hasMessageContaining("no place in map");
+    }
+
+    @Test
+    @Tag("slow")
+    void theSeventeenthIndexOfAMapIsRefused() {
+        List<Field<User, ?>> fields = Stream.of("city", "age", "tags", "plan")
+                .<Field<User, ?>>map(path -> Field.named(path, Object.class))
+                .toList();
+        KvMap<String, User> users = users(0);
+        fields.forEach(first -> fields.forEach(second -> users.index(first, second)));
+        assertThatThrownBy(() -> byCity(1)).hasMessageContaining("has 16 indexes, which is the limit; drop one of");
+        users.index(fields.get(0), fields.get(0)).drop();
+        assertThat(byCity(1).awaitReady(LIMIT)).isTrue();
     }
 
     @Test

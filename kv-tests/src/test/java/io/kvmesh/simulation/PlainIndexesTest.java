@@ -21,9 +21,11 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.function.IntFunction;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** The view for tools, on a member with the application's classes and on one without them. */
+@Tag("slow")
 class PlainIndexesTest {
     record Id(String tenant, int number) {}
 
