@@ -97,7 +97,7 @@ public final class FieldPath {
         all.forEach(out::putSizedBytes);
     }
 
-    /** @throws MalformedBytesException if the bytes are not what {@link #putTo} writes */
+    /** Reads what {@link #putTo} has written, and throws {@link MalformedBytesException} at other bytes. */
     public static FieldPath readFrom(ByteReader in) {
         TermType type = TermType.ofCode(in.readUnsignedByte());
         boolean isPrimitive = in.readUnsignedByte() == 1;

@@ -158,7 +158,9 @@ public enum TermType {
         } else {
             boolean ended = false;
             while (!ended) {
-                ended = in.readByte() == 0 && in.readByte() == 0;
+                if (in.readByte() == 0) {
+                    ended = in.readByte() == 0;
+                }
             }
         }
     }

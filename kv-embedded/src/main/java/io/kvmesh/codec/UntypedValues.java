@@ -11,6 +11,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.TreeSet;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -83,7 +84,7 @@ public final class UntypedValues {
 
     /** Adds what lies at the end of a path; null if the path ends early at a null or an empty collection. */
     private static void collect(
-            @Nullable Object at, List<String> names, List<@Nullable Object> found, TreeSet<String> others) {
+            @Nullable Object at, List<String> names, List<@Nullable Object> found, Set<String> others) {
         if (at instanceof List<?> elements && !elements.isEmpty()) {
             elements.forEach(element -> collect(element, names, found, others));
         } else if (at == null || at instanceof List<?>) {

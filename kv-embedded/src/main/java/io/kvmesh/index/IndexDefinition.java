@@ -67,7 +67,7 @@ public final class IndexDefinition {
         this.bytes = out.toBytes();
     }
 
-    /** @throws MalformedBytesException if the bytes are not those of {@link #bytes} */
+    /** Decodes {@link #bytes}, and throws {@link MalformedBytesException} at other bytes. */
     public static IndexDefinition of(byte[] bytes) {
         ByteReader in = new ByteReader(bytes);
         int count = in.readUnsignedByte();

@@ -16,7 +16,7 @@ import io.kvmesh.transport.Verb;
 /** An {@link IndexRequest} on its way to a replica, with the indexes that serve it on this member. Immutable. */
 public record IndexRead(LocalIndexes indexes, IndexRequest request) implements BulkRead<Reply> {
 
-    /** @param from the key of the request's head */
+    /** Decodes what follows the head of a request, whose key is {@code from}. */
     public static IndexRead readFrom(LocalIndexes indexes, Key from, ByteReader reader) {
         return new IndexRead(indexes, IndexRequest.readFrom(from, reader));
     }

@@ -48,7 +48,7 @@ record OpenIndex(IndexCatalog catalog, IndexClient client, Target target, boolea
                     + " ends before it begins: the first term must not be the greater one"
                     + " (enums are ordered by their names)");
         }
-        return from.equals(to) ? null : new KeySpan(from, to);
+        return to != null && from.equals(to) ? null : new KeySpan(from, to);
     }
 
     private Object bound(Object term) {

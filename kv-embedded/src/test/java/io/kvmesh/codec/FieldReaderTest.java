@@ -41,6 +41,7 @@ import org.junit.jupiter.api.Test;
  * The terms that the reader finds in the bytes are those of the object that the decoder makes of them, for values of an
  * old version of an application and of a new one. The versions differ by each change that codecs.md allows.
  */
+@SuppressWarnings("ArrayRecordComponent") // Users have arrays in their records.
 class FieldReaderTest {
     enum OldLevel {
         LOW,

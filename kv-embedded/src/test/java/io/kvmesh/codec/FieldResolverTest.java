@@ -147,7 +147,7 @@ class FieldResolverTest {
         expectRefusal(Order.class, () -> Field.of(order -> order.city() + "!"), "not a lambda");
         expectRefusal(Order.class, () -> Field.of(order -> this.toString()), "not a lambda");
         expectRefusal(Order.class, () -> Field.of(String::valueOf), "not a lambda");
-        expectRefusal(Order.class, () -> Field.of(codecs::equals), "not a lambda");
+        expectRefusal(Order.class, () -> Field.of(new ArrayList<Order>()::add), "not a lambda");
     }
 
     @Test
