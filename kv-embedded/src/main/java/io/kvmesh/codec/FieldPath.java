@@ -65,7 +65,7 @@ public final class FieldPath {
         Object zero = switch (type) {
             case BOOLEAN -> false;
             case CHAR -> '\0';
-            default -> 0;
+            default -> (byte) 0;
         };
         return Objects.requireNonNull(type.encode(zero));
     }
@@ -102,7 +102,7 @@ public final class FieldPath {
         TermType type = TermType.ofCode(in.readUnsignedByte());
         boolean isPrimitive = in.readUnsignedByte() == 1;
         int count = in.readUnsignedByte();
-        if (count > STEPS_MAX || (isPrimitive && type.code() > TermType.DOUBLE.code())) {
+        if (count > STEPS_MAX || (isPrimitive && !type.hasPrimitive())) {
             throw new MalformedBytesException("a path has " + count + " names and primitive terms of " + type);
         }
         List<List<byte[]>> names = new ArrayList<>();

@@ -10,13 +10,14 @@ import java.time.LocalDateTime;
 import java.time.LocalTime;
 import java.util.Arrays;
 import java.util.Locale;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
  * The types of index terms, and their bytes: docs/formats/indexes.md. The unsigned order of the bytes is that of the
  * terms, and no term is a prefix of another one. The codes are part of the format.
  *
- * <p>All integers are indexed as {@code long}, and all floats as {@code double}, so widening a field keeps its index.
+ * <p>All integers are indexed as {@code long}, so widening such a field keeps its index.
  */
 public enum TermType {
     BOOLEAN(1, Boolean.class, 1),
@@ -32,7 +33,8 @@ public enum TermType {
     DURATION(10, Duration.class, 12),
     LOCALDATE(11, LocalDate.class, 8),
     LOCALTIME(12, LocalTime.class, 8),
-    LOCALDATETIME(13, LocalDateTime.class, 16);
+    LOCALDATETIME(13, LocalDateTime.class, 16),
+    FLOAT(14, Float.class, 4);
 
     /** Of a longer term the rest is replaced by a hash, which keeps equality and loses the order. */
     public static final int ORDERED_BYTES_MAX = 1_024;
@@ -57,9 +59,6 @@ public enum TermType {
         if (DeclaredType.widens(boxed, Long.class)) {
             return LONG;
         }
-        if (boxed == Float.class) {
-            return DOUBLE;
-        }
         if (Enum.class.isAssignableFrom(boxed)) {
             return STRING;
         }
@@ -76,6 +75,11 @@ public enum TermType {
         return values()[code - 1];
     }
 
+    /** Whether a field of a primitive kind can have such terms. */
+    boolean hasPrimitive() {
+        return code <= DOUBLE.code || this == FLOAT;
+    }
+
     int code() {
         return code;
     }
@@ -89,8 +93,7 @@ public enum TermType {
     public byte @Nullable [] encode(Object term) {
         Object widened = term instanceof Enum<?> constant ? constant.name() : term;
         if (DeclaredType.widens(widened.getClass(), type)) {
-            widened =
-                    this == LONG ? (Object) ((Number) widened).longValue() : (Object) ((Number) widened).doubleValue();
+            widened = Objects.requireNonNull(DeclaredType.of(type).convert(widened));
         }
         if (!type.isInstance(widened)) {
             return null;

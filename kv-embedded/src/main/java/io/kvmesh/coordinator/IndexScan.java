@@ -75,6 +75,9 @@ public final class IndexScan {
     private long wanted;
     private int pageRecordsMax = FIRST_PAGE_RECORDS;
 
+    /** Of the page that is being read. */
+    private long deadlineNanos;
+
     /** The chosen replicas of each group, the nearest first. */
     private record Plan(Groups groups, List<List<NodeId>> replicas) {}
 
@@ -111,7 +114,7 @@ public final class IndexScan {
         while (rest != null && found.isEmpty()) {
             KeySpan range = rest;
             int recordsMax = (int) Math.min(wanted > 0 ? wanted : pageRecordsMax, PAGE_RECORDS_MAX);
-            IndexMerge merged = context.slots().inTurn(PAGE_SLOTS, () -> load(range, recordsMax, withValues));
+            IndexMerge merged = load(range, recordsMax, withValues);
             client.pages.increment();
             client.rereads.add(merged.doubtful().size());
             found = resolve(merged, withValues);
@@ -125,7 +128,7 @@ public final class IndexScan {
     }
 
     private IndexMerge load(KeySpan range, int recordsMax, boolean withValues) {
-        long deadlineNanos = now() + context.operationTimeoutNanos();
+        deadlineNanos = now() + context.operationTimeoutNanos();
         long lateNanos = LATE_NANOS;
         long pauseNanos = IndexClient.PAUSE_NANOS_MIN;
         List<NodeId> failed = new ArrayList<>();
@@ -134,8 +137,7 @@ public final class IndexScan {
             check.run();
             Plan plan = choose();
             SortedMap<NodeId, IndexRequest> requests = requests(plan, range, recordsMax, withValues);
-            Replies replies = client.send(target.map(), plan.groups.view, requests, true, deadlineNanos);
-            Outcome outcome = await(replies, plan, Math.min(deadlineNanos, now() + lateNanos), deadlineNanos);
+            Outcome outcome = ask(plan, requests, lateNanos);
             Map<NodeId, ScanPage> pages = new TreeMap<>();
             List<NodeId> refusing = new ArrayList<>(outcome.failures().keySet());
             outcome.replies().forEach((member, reply) -> {
@@ -169,9 +171,21 @@ public final class IndexScan {
         }
     }
 
+    /**
+     * Holds call slots for one round trip only. A query that waits for a build must not keep other calls out, and the
+     * check for a dropped index needs a slot of its own. The wait for slots does not count as time of the page.
+     */
+    private Outcome ask(Plan plan, SortedMap<NodeId, IndexRequest> requests, long lateNanos) {
+        long queuedNanos = now();
+        return context.slots().inTurn(PAGE_SLOTS, () -> {
+            deadlineNanos += now() - queuedNanos;
+            return await(client.send(target.map(), plan.groups.view, requests, true, deadlineNanos), plan, lateNanos);
+        });
+    }
+
     /** Gives up on late members only if others can take their place. */
-    private Outcome await(Replies replies, Plan plan, long lateNanos, long deadlineNanos) {
-        client.await(replies, lateNanos);
+    private Outcome await(Replies replies, Plan plan, long lateNanos) {
+        client.await(replies, Math.min(deadlineNanos, now() + lateNanos));
         if (!replies.isFired()) {
             List<NodeId> late = replies.outcome().silent();
             avoid(late);

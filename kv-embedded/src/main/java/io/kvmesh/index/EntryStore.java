@@ -25,6 +25,8 @@ import org.jspecify.annotations.Nullable;
  * thread.
  *
  * <p>Entries are never replicated, so their timestamps come from a counter, and compaction purges tombstones at once.
+ * An entry expires no earlier than its record, so that queries can skip it. Compaction ignores that expiry, since a
+ * wrong clock would delete the entries of living records.
  */
 final class EntryStore {
     /** Enough for the entries of any one value. */
@@ -39,6 +41,9 @@ final class EntryStore {
     /** A loss of power discards the indexes, so syncs only keep the dirty pages few. */
     private static final long SYNC_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(10);
 
+    /** What a build adds loses to all that writes have added or removed, which is at least as recent. */
+    private static final long BUILD_TIMESTAMP = 1;
+
     private static final String MAP_PREFIX = "index-";
     private static final byte[] NO_VALUE = {};
 
@@ -49,7 +54,9 @@ final class EntryStore {
     /** @param kept the numbers of the maps that are still in use; the others are deleted */
     EntryStore(StorageEngine engine, Set<Long> kept) {
         this.engine = engine;
-        this.timestamp = new AtomicLong(engine.timestampMicrosMax());
+        this.timestamp = new AtomicLong(Math.max(BUILD_TIMESTAMP, engine.timestampMicrosMax()));
+        // Compaction goes by the counter, which is above all tombstones and far below any expiry.
+        engine.pastForAll(() -> timestamp.get() + 1);
         engine.repairedUntil((map, first, last) -> Long.MAX_VALUE);
         engine.droppedMaps().start(map -> {});
         for (MapDescriptor map : engine.maps()) {
@@ -92,45 +99,61 @@ final class EntryStore {
     }
 
     /**
-     * Adds entries. They survive a crash of the process when this returns.
+     * Adds the entries of a write. They survive a crash of the process when this returns.
      *
-     * @return false if the engine asks its writers to slow down
      * @throws KvException if some of them were refused
      */
-    boolean add(MapId map, List<Key> entries) {
-        return entries.isEmpty() || write(map, entries, Cell.of(NO_VALUE, nextVersion()));
+    void add(MapId map, List<Key> entries, long expiryMicros) {
+        if (!entries.isEmpty()) {
+            write(mutations(map, entries, Cell.expiring(NO_VALUE, nextVersion(), expiryMicros)));
+        }
     }
 
     /** @throws KvException if some of them stay */
     void remove(MapId map, List<Key> entries) {
         if (!entries.isEmpty()) {
-            write(map, entries, Cell.tombstone(nextVersion()));
+            write(mutations(map, entries, Cell.tombstone(nextVersion())));
         }
+    }
+
+    /** What a build is to {@link #write} for some entries. */
+    List<Mutation> built(MapId map, List<Key> entries, long expiryMicros) {
+        return mutations(
+                map, entries, Cell.expiring(NO_VALUE, new Version(BUILD_TIMESTAMP, engine.nodeId()), expiryMicros));
+    }
+
+    private static List<Mutation> mutations(MapId map, List<Key> entries, Cell cell) {
+        List<Mutation> mutations = new ArrayList<>(entries.size());
+        entries.forEach(entry -> mutations.add(new Mutation(map, entry, cell)));
+        return mutations;
     }
 
     private Version nextVersion() {
         return new Version(timestamp.incrementAndGet(), engine.nodeId());
     }
 
-    private boolean write(MapId map, List<Key> entries, Cell cell) {
-        if (entries.size() == 1) {
+    /**
+     * Writes to one map.
+     *
+     * @return false if the engine asks its writers to slow down
+     * @throws KvException if some of the mutations were refused
+     */
+    boolean write(List<Mutation> mutations) {
+        if (mutations.size() == 1) {
             Outcome outcome = new Outcome();
-            engine.write(new Mutation(map, entries.get(0), cell), outcome);
+            engine.write(mutations.get(0), outcome);
             return outcome.check();
         }
         boolean keepsUp = true;
-        List<Mutation> batch = new ArrayList<>();
+        int from = 0;
         int bytes = 0;
-        for (int i = 0; i < entries.size(); i++) {
-            batch.add(new Mutation(map, entries.get(i), cell));
-            bytes += entries.get(i).length();
-            if (i == entries.size() - 1
-                    || bytes >= BATCH_BYTES_MAX
-                    || batch.size() == StorageEngine.BATCH_RECORDS_MAX) {
+        for (int to = 1; to <= mutations.size(); to++) {
+            bytes += mutations.get(to - 1).key().length();
+            if (to == mutations.size() || bytes >= BATCH_BYTES_MAX || to - from == StorageEngine.BATCH_RECORDS_MAX) {
                 Outcome outcome = new Outcome();
-                engine.writeAll(batch, outcome);
+                engine.writeAll(mutations.subList(from, to), outcome);
                 keepsUp &= outcome.check();
-                batch = new ArrayList<>();
+                from = to;
                 bytes = 0;
             }
         }

@@ -1,7 +1,7 @@
 package io.kvmesh.index;
 
 import io.kvmesh.api.CorruptDataException;
-import io.kvmesh.model.Key;
+import io.kvmesh.model.Mutation;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.replica.ScanPage;
 import io.kvmesh.replica.Sweeper;
@@ -23,7 +23,7 @@ import org.jspecify.annotations.Nullable;
  * was set before, so each term of a record is either one that the cursor has seen, or one that a later write has added.
  *
  * <p>Damage in the map can uncover older records, whose entries were removed. So the index does not serve while the map
- * has damage, and is built again afterwards.
+ * has damage, and a new one is built afterwards.
  */
 final class IndexUpkeep {
     private static final long BATCH_BYTES_MAX = 1L << 20;
@@ -39,9 +39,6 @@ final class IndexUpkeep {
     final LocalIndex index;
     private final StorageEngine records;
     private final Walkers walkers;
-
-    /** How often the index was declared incomplete. A walk counts only for the attempt in which it began. */
-    private volatile int attempt;
 
     private volatile boolean isBuilt;
     private volatile boolean isAbandoned;
@@ -69,7 +66,7 @@ final class IndexUpkeep {
         return isBuilt && !isAbandoned;
     }
 
-    /** The map was dropped. Another map may get its identity, and would not pass the rule. Takes no lock. */
+    /** The index may lack entries from now on, and must be replaced by a new one. Takes no lock. */
     void abandon() {
         isAbandoned = true;
     }
@@ -80,10 +77,9 @@ final class IndexUpkeep {
 
     /** Serves a request, or tells how far the build is. Reads the disk. */
     IndexRequest.Reply read(IndexRequest request) {
-        int begun = attempt;
         ScanPage page = serves() ? pageOf(request) : null;
         // Entries may have gone during the read.
-        return page != null && serves() && attempt == begun
+        return page != null && serves()
                 ? new IndexRequest.Reply(page, 100, index.skippedValues.sum())
                 : new IndexRequest.Reply(null, builtPercent(), index.skippedValues.sum());
     }
@@ -113,14 +109,7 @@ final class IndexUpkeep {
         return build == null ? 0 : (int) (100 * build.progress());
     }
 
-    /** Declares the index incomplete, and stops its walks. */
-    synchronized void invalidate() {
-        isBuilt = false;
-        stopWalks();
-    }
-
     synchronized void stopWalks() {
-        attempt = attempt + 1;
         if (build != null) {
             build.cancel();
             build = null;
@@ -137,7 +126,7 @@ final class IndexUpkeep {
         if (hasDamage()) {
             stopWalks();
         } else if (!isBuilt && build == null) {
-            build = walkers.ofRecords.walk(index.map, Pace.URGENT, 0, new Build(attempt));
+            build = walkers.ofRecords.walk(index.map, Pace.URGENT, 0, new Build());
         } else if (isBuilt) {
             sweepIfDue(nowNanos, presentEpoch);
         }
@@ -173,19 +162,14 @@ final class IndexUpkeep {
     }
 
     private final class Build implements Sweeper.Visitor {
-        private final int ofAttempt;
-        private List<Key> batch = new ArrayList<>();
+        private List<Mutation> batch = new ArrayList<>();
         private long batchBytes;
-
-        Build(int ofAttempt) {
-            this.ofAttempt = ofAttempt;
-        }
 
         @Override
         public void visit(CellCursor cursor) {
-            for (Key entry : index.countedEntriesOf(cursor.key(), cursor.cell()).keys()) {
+            for (Mutation entry : index.toBuild(cursor.key(), cursor.cell())) {
                 batch.add(entry);
-                batchBytes += entry.length() + IndexDefinition.ENTRY_OVERHEAD_BYTES;
+                batchBytes += entry.key().length() + IndexDefinition.ENTRY_OVERHEAD_BYTES;
             }
         }
 
@@ -196,19 +180,17 @@ final class IndexUpkeep {
 
         @Override
         public long onStepEnd() {
-            List<Key> entries = batch;
+            List<Mutation> entries = batch;
             batch = new ArrayList<>();
             batchBytes = 0;
-            return index.add(entries) ? 0 : THROTTLED_PAUSE_NANOS;
+            return index.build(entries) ? 0 : THROTTLED_PAUSE_NANOS;
         }
 
         @Override
         public void onEnd() {
             synchronized (IndexUpkeep.this) {
-                if (attempt == ofAttempt) {
-                    isBuilt = true;
-                    build = null;
-                }
+                isBuilt = true;
+                build = null;
             }
             walkers.onChange.run();
         }

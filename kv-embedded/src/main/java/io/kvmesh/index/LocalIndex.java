@@ -6,6 +6,7 @@ import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.KeySpan;
 import io.kvmesh.model.MapId;
+import io.kvmesh.model.Mutation;
 import io.kvmesh.replica.PageMessages;
 import io.kvmesh.replica.PageMessages.KeyedCell;
 import io.kvmesh.replica.ScanPage;
@@ -28,7 +29,7 @@ import org.slf4j.LoggerFactory;
  *
  * <ol>
  *   <li>A write adds its new entries before its record is stored, and removes the old ones only after the record has
- *       become the newest. Expiry plays no part, since clocks can go back.
+ *       become the newest. A write that postpones the expiry adds all of its entries again.
  *   <li>A query checks each entry against its record.
  *   <li>A stale entry is removed under the lock of its key, because a write may be about to store its record.
  * </ol>
@@ -99,9 +100,11 @@ final class LocalIndex implements StoreRule {
         if (cell.isTombstone() || (present != null && present.version().isNewerThan(cell.version()))) {
             return cell;
         }
-        List<Key> added = countedEntriesOf(key, cell).without(entriesOf(key, present));
+        Entries all = countedEntriesOf(key, cell);
+        List<Key> added =
+                present == null || outlives(cell, present) ? all.keys() : all.without(entriesOf(key, present));
         try {
-            add(added);
+            entries.add(entryMap, added, cell.expiryMicros());
         } catch (KvException e) {
             // A write that is under way may find the entries of a dropped index gone.
             if (!ended) {
@@ -114,16 +117,40 @@ final class LocalIndex implements StoreRule {
         return cell;
     }
 
+    private static boolean outlives(Cell cell, Cell other) {
+        return other.expiryMicros() != Cell.NEVER
+                && (cell.expiryMicros() == Cell.NEVER || cell.expiryMicros() > other.expiryMicros());
+    }
+
     @Override
     public void after(Key key, @Nullable Cell present, Cell stored, boolean isCopy) {
-        if (present != null && !present.isTombstone()) {
-            remove(entriesOf(key, present).without(entriesOf(key, stored)));
+        if (present == null || present.isTombstone()) {
+            return;
+        }
+        List<Key> stale = entriesOf(key, present).without(entriesOf(key, stored));
+        // A batch is stored as a whole, and may have written the key once more.
+        if (!stale.isEmpty() && (!isCopy || isNewest(key, stored))) {
+            remove(stale);
         }
     }
 
-    /** See {@link EntryStore#add}. Needs no lock, since an entry too many does no harm. */
-    boolean add(List<Key> added) {
-        return entries.add(entryMap, added);
+    private boolean isNewest(Key key, Cell cell) {
+        try {
+            return cell.version().equals(records.readVersion(map, key));
+        } catch (KvException e) {
+            LOG.debug("A record cannot be read, so its old entries of index '{}' stay", definition, e);
+            return false;
+        }
+    }
+
+    /** What a build writes for a record. It needs no lock, since an entry too many does no harm. */
+    List<Mutation> toBuild(Key key, Cell cell) {
+        return entries.built(entryMap, countedEntriesOf(key, cell).keys(), cell.expiryMicros());
+    }
+
+    /** See {@link EntryStore#write}. */
+    boolean build(List<Mutation> batch) {
+        return entries.write(batch);
     }
 
     private void remove(List<Key> stale) {
@@ -135,7 +162,7 @@ final class LocalIndex implements StoreRule {
     }
 
     /** The entries of a cell that is new to this index. */
-    Entries countedEntriesOf(Key key, Cell cell) {
+    private Entries countedEntriesOf(Key key, Cell cell) {
         Entries found = entriesOf(key, cell);
         if (!found.isComplete()) {
             skippedValues.increment();
@@ -153,7 +180,7 @@ final class LocalIndex implements StoreRule {
         long bytes = 0;
         long cost = 0;
         KeySpan range = request.range().and(KeySpan.ofPartitions(0, 0));
-        try (SkippingCursor cursor = entries.engine.scanLive(entryMap, range, request.order(), 0)) {
+        try (SkippingCursor cursor = entries.engine.scanLive(entryMap, range, request.order(), request.nowMicros())) {
             while (cursor.next()) {
                 if (found.size() == request.recordsMax()
                         || bytes >= request.bytesMax()

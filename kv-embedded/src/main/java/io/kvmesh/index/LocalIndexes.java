@@ -134,8 +134,10 @@ public final class LocalIndexes {
                             Listed::map, Collectors.mapping(Listed::definition, Collectors.toUnmodifiableList())))
                     .forEach((map, all) -> define(Objects.requireNonNull(records.map(map)), all));
             if (state.isTrustedBy(records.nodeId(), records.generationBefore(), boot) && !listed.isEmpty()) {
-                Open opened = openEntries(listed.stream().map(Listed::number).collect(Collectors.toSet()));
-                listed.stream()
+                // A build needs a map without older entries, so one that has not ended begins again.
+                List<Listed> built = listed.stream().filter(Listed::isBuilt).toList();
+                Open opened = openEntries(built.stream().map(Listed::number).collect(Collectors.toSet()));
+                built.stream()
                         .filter(index -> opened.entries.engine.map(EntryStore.mapOf(index.number())) != null)
                         .forEach(index -> start(opened, index));
                 save(false);
@@ -173,7 +175,7 @@ public final class LocalIndexes {
         job().runSoon();
     }
 
-    /** Ends the indexes of a dropped map at once. Takes no lock that a caller of the engine holds. */
+    /** Ends the indexes of a dropped map at once, as another map may get its identity. Takes no lock. */
     public void onDropped(MapDescriptor map) {
         indexes.values().stream()
                 .filter(each -> each.index.map.equals(map.id()))
@@ -249,7 +251,8 @@ public final class LocalIndexes {
         for (IndexUpkeep upkeep : List.copyOf(indexes.values())) {
             LocalIndex index = upkeep.index;
             if (!definitions(index.map).contains(index.definition) || upkeep.isAbandoned() || index.isDamaged()) {
-                upkeep.invalidate();
+                upkeep.abandon();
+                upkeep.stopWalks();
                 save(false);
                 indexes.remove(index.definition.idIn(index.map));
                 index.end();
@@ -304,6 +307,7 @@ public final class LocalIndexes {
                         new Sweeper("building indexes", records, scheduler, clock),
                         new Sweeper("sweeping indexes", engine, scheduler, clock),
                         () -> job().runSoon()));
+        records.slowDownWith(engine);
         compactedNanos = clock.monotonicNanos();
         open = opened;
         return opened;
@@ -351,7 +355,8 @@ public final class LocalIndexes {
         if (closed) {
             throw new StoreClosedException("the indexes in " + directory + " were closed");
         }
-        affected.forEach(IndexUpkeep::invalidate);
+        affected.forEach(IndexUpkeep::abandon);
+        job().runSoon();
         try {
             save(false);
         } catch (IOException e) {

@@ -373,6 +373,11 @@ public final class StorageEngine implements AutoCloseable {
         return writes.unsynced;
     }
 
+    /** Slows the writers of this engine down whenever another one, which rules write to, falls behind. */
+    public void slowDownWith(StorageEngine other) {
+        throttle.follow(other.throttle);
+    }
+
     /** The rules of a map that exists. */
     public MapRules rules(MapId map) {
         ensureOpen();

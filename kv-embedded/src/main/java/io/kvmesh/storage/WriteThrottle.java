@@ -50,11 +50,19 @@ final class WriteThrottle {
 
     private volatile boolean full;
 
+    /** The throttle of an engine that is written whenever this one is, by writers that do not wait for it. */
+    private volatile @Nullable WriteThrottle followed;
+
     WriteThrottle(Clock clock, Scheduler scheduler, List<WritePressure> pressures) {
         this.clock = clock;
         this.releasing = scheduler.job(Lane.LOG, "acknowledging stalled writes", GRACE_NANOS, this::release);
         this.pressures = List.copyOf(pressures);
         this.lineNanos = clock.monotonicNanos();
+    }
+
+    /** From now on a write here also waits until the line of another throttle has passed. */
+    void follow(WriteThrottle other) {
+        followed = other;
     }
 
     /** Whether so many writes wait, or so long, that further ones should be refused. */
@@ -65,9 +73,20 @@ final class WriteThrottle {
     /** Runs the acknowledgement of an applied write of that many bytes, now or later on the log lane. */
     void pass(long bytes, Runnable acknowledgement) {
         long delayNanos = delayNanos(bytes);
-        if (delayNanos == 0 || !stall(delayNanos, acknowledgement)) {
+        long followedNanos = followedDelayNanos();
+        if ((delayNanos == 0 && followedNanos == 0) || !stall(delayNanos, followedNanos, acknowledgement)) {
             acknowledgement.run();
         }
+    }
+
+    /** How long the line of the followed throttle is; 0 while it has no pressure. */
+    private long followedDelayNanos() {
+        WriteThrottle other = followed;
+        return other == null || other.delayNanos(1) == 0 ? 0 : Math.max(1, other.lineLengthNanos());
+    }
+
+    private synchronized long lineLengthNanos() {
+        return lineNanos - clock.monotonicNanos();
     }
 
     private long delayNanos(long bytes) {
@@ -79,10 +98,11 @@ final class WriteThrottle {
     }
 
     /** False if the write need not wait. */
-    private synchronized boolean stall(long delayNanos, Runnable acknowledgement) {
+    private synchronized boolean stall(long delayNanos, long followedNanos, Runnable acknowledgement) {
         long nowNanos = clock.monotonicNanos();
         // No write makes the line longer than the bound, so that nobody waits longer.
-        lineNanos = Math.min(Math.max(lineNanos, nowNanos) + delayNanos, nowNanos + STALL_NANOS_MAX);
+        long endNanos = Math.max(Math.max(lineNanos, nowNanos) + delayNanos, nowNanos + followedNanos);
+        lineNanos = Math.min(endNanos, nowNanos + STALL_NANOS_MAX);
         if (closed || lineNanos - nowNanos <= GRACE_NANOS) {
             return false;
         }
@@ -101,7 +121,7 @@ final class WriteThrottle {
 
     private long release() {
         long nowNanos = clock.monotonicNanos();
-        boolean eased = delayNanos(1) == 0;
+        boolean eased = delayNanos(1) == 0 && followedDelayNanos() == 0;
         acknowledge(eased ? ease(nowNanos) : firstDueNanos(nowNanos), nowNanos);
         return nextDelayNanos(nowNanos);
     }

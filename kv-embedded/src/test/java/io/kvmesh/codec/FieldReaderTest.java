@@ -128,7 +128,7 @@ class FieldReaderTest {
             @FormerNames("swapped") @Nullable String other,
             @Nullable String swapped,
             @FormerNames @Nullable String added,
-            @FormerNames double addedNumber,
+            @FormerNames float addedNumber,
             long boxed,
             double share,
             long big,
@@ -294,6 +294,7 @@ class FieldReaderTest {
     void termsAreOrderedAsTheirObjectsAndTellTheirEnds() {
         expectOrder(TermType.LONG, this::drawLong);
         expectOrder(TermType.DOUBLE, () -> Double.longBitsToDouble(drawLong()));
+        expectOrder(TermType.FLOAT, () -> Float.intBitsToFloat((int) drawLong()));
         expectOrder(TermType.STRING, this::drawText);
         expectOrder(TermType.BIGINTEGER, () -> drawScalars().number());
         expectOrder(TermType.BOOLEAN, random::nextBoolean);

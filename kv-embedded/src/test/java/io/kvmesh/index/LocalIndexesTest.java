@@ -47,6 +47,7 @@ class LocalIndexesTest {
     private static final MapDescriptor MAP = MapDescriptor.of("cities", "string.1", VALUES.name());
     private static final IndexDefinition BY_VALUE =
             new IndexDefinition(List.of(CODECS.pathOf(String.class, Field.value())));
+    private static final long NOW_MICROS = 1_800_000_000_000_000L;
     private static final long INDEX = BY_VALUE.idIn(MAP.id());
 
     private static final WriteCallback WRITTEN = new WriteCallback() {
@@ -131,7 +132,7 @@ class LocalIndexesTest {
         BitSet asked = new BitSet();
         asked.set(0);
         return indexes.read(
-                MAP.id(), new IndexRequest(INDEX, asked, asked, KeySpan.ALL, KeyOrder.ASCENDING, 100, 999, 0));
+                MAP.id(), new IndexRequest(INDEX, asked, asked, KeySpan.ALL, KeyOrder.ASCENDING, 100, 999, NOW_MICROS));
     }
 
     /** Each result as its entry's term and key. */
@@ -165,6 +166,35 @@ class LocalIndexesTest {
         assertThat(results()).containsExactly("Rome a");
         engine.writeAll(List.of(mutation("a", "Bern", 4)), WRITTEN);
         assertThat(results()).containsExactly("Rome a");
+    }
+
+    @Test
+    void aBatchThatWritesAKeyBackKeepsItsEntry() {
+        build();
+        write("a", "Rome", 1);
+        engine.writeAll(List.of(mutation("a", "Oslo", 2), mutation("a", "Rome", 3)), WRITTEN);
+        assertThat(results()).containsExactly("Rome a");
+    }
+
+    private static Mutation expiring(String key, long timestamp, long expiryMicros) {
+        Mutation lasting = mutation(key, "Rome", timestamp);
+        return new Mutation(
+                MAP.id(),
+                lasting.key(),
+                Cell.expiring(lasting.cell().value(), lasting.cell().version(), expiryMicros));
+    }
+
+    @Test
+    void anEntryLastsAsLongAsItsRecordAndIsThenSkippedUnread() {
+        engine.write(expiring("built", 1, NOW_MICROS), WRITTEN);
+        engine.write(expiring("renewed", 1, NOW_MICROS), WRITTEN);
+        build();
+        engine.write(expiring("written", 1, NOW_MICROS), WRITTEN);
+        engine.write(expiring("renewed", 2, NOW_MICROS + 1), WRITTEN);
+        engine.writeIf(expiring("renewed", 3, NOW_MICROS), refused -> false, WRITTEN);
+        long readsBefore = engine.info().reads().keyCount();
+        assertThat(results()).containsExactly("Rome renewed");
+        assertThat(engine.info().reads().keyCount()).isEqualTo(readsBefore + 1);
     }
 
     @Test

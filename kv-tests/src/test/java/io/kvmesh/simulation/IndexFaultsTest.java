@@ -14,6 +14,7 @@ import io.kvmesh.api.KvMap;
 import io.kvmesh.api.UnavailableException;
 import io.kvmesh.testkit.CrashKind;
 import io.kvmesh.testkit.DiskImage;
+import io.kvmesh.testkit.DiskSpeed;
 import io.kvmesh.testkit.IoFaults;
 import io.kvmesh.testkit.MemberCrashedError;
 import io.kvmesh.testkit.SimCluster;
@@ -24,6 +25,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.IntStream;
+import java.util.stream.LongStream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
@@ -210,6 +212,56 @@ class IndexFaultsTest {
         }
     }
 
+    private static void failIndexFiles(SimMember member) {
+        member.disk().faults().hook(call -> {
+            if (call.path().startsWith(member.directory().resolve("index"))) {
+                throw new IOException(IoFaults.DISK_BROKEN);
+            }
+        });
+    }
+
+    @Test
+    void queriesThatWaitForABuildHoldUpNoOtherCallAndEndWithTheDrop() {
+        try (SimCluster cluster = SimCluster.of(3).seed(1).start()) {
+            cluster.members().forEach(IndexFaultsTest::failIndexFiles);
+            SimMember member = cluster.member(0);
+            KvMap<Integer, String> map = cities(member.store());
+            KvIndex<Integer, String, String> byCity = byCity(map);
+            for (int i = 0; i < 32; i++) {
+                member.run(
+                        "query-" + i,
+                        () -> assertThatThrownBy(() -> byCity.equalTo("Rome").count())
+                                .hasMessageContaining("was dropped"));
+            }
+            cluster.runFor(Duration.ofMillis(200));
+            long startNanos = cluster.loop().nowNanos();
+            map.set(0, "Rome");
+            assertThat(Duration.ofNanos(cluster.loop().nowNanos() - startNanos)).isLessThan(Duration.ofMillis(100));
+            byCity.drop();
+            cluster.join(Duration.ofSeconds(1));
+        }
+    }
+
+    @Test
+    void aWriterSlowsDownWithTheIndexAndIsNotRefused() {
+        try (SimCluster cluster = SimCluster.of(1).seed(1)) {
+            SimMember member = cluster.member(0);
+            KvConfig config = KvConfig.builder()
+                    .directory(member.directory())
+                    .memtableBytes(16 << 20)
+                    .build();
+            KvStore store = KvStore.open(config, member.startProcess());
+            KvMap<String, long[]> map = store.map("tags", String.class, long[].class);
+            assertThat(map.index(Field.named(Field.VALUE, Long.class)).awaitReady(LIMIT))
+                    .isTrue();
+            member.disk().use(DiskSpeed.INSTANT.withSyncs(Duration.ofMillis(300), Duration.ofMillis(300)));
+            for (int i = 0; i < 400; i++) {
+                map.set(i + "k".repeat(900), LongStream.range(0, 64).toArray());
+            }
+            assertThat(store.admin().storage().writes().stalledCount()).isPositive();
+        }
+    }
+
     @Test
     void membersThatJoinOrWereAwayBuildUnaskedAndNoneIsSafeWhileOneCannot() {
         try (SimCluster cluster = SimCluster.of(5).seed(1)) {
@@ -231,11 +283,7 @@ class IndexFaultsTest {
 
             SimMember slow = cluster.member(1);
             slow.losePower();
-            slow.disk().faults().hook(call -> {
-                if (call.path().startsWith(slow.directory().resolve("index"))) {
-                    throw new IOException(IoFaults.DISK_BROKEN);
-                }
-            });
+            failIndexFiles(slow);
             slow.start();
             cluster.runFor(Duration.ofSeconds(30));
             assertThat(slow.store().health().problems()).contains("index '@value' of map 'cities' is not built yet");
