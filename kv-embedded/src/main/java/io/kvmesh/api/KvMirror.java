@@ -7,8 +7,10 @@ import java.util.Map;
  * thread.
  *
  * <p>Reads ask no other member and decode nothing. All callers get the same objects, and must not change them. The
- * copy follows a write within moments, and an expiry or a {@code clear} within about a second. While this member
- * reaches no quorum, the copy keeps its last state. Call {@link #awaitCurrent} to read your own writes.
+ * copy follows a write within moments, and a {@code clear} within about a second. An entry is gone when its TTL is
+ * over, and {@code size} counts the entries one by one once there is a TTL. The end of an idle time comes as
+ * {@link WatchOptions#withExpiry} says. While this member reaches no quorum, the copy keeps its last state.
+ * Call {@link #awaitCurrent} to read your own writes.
  *
  * <p>Iterators are weakly consistent and have no order. Methods that write throw
  * {@link UnsupportedOperationException}. Once the mirror or its store is closed, or the map is dropped, reads throw as

@@ -39,7 +39,8 @@ public final class WatchOptions {
 
     /**
      * Reports each value that expires, as a rule within a second. {@link EntryListener#onProgress} does not cover these
-     * events, and a value that expires while no watch runs may have none. Without this option, only some expired values
+     * events, and a value that expires while no watch runs may have none. In a map with more than 131,072 expiring
+     * keys on one replica they can be late or missing. Without this option, only some expired values
      * are reported, as {@code EXPIRED} or {@code REMOVED}.
      */
     public WatchOptions withExpiry() {

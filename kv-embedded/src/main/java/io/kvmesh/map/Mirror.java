@@ -4,6 +4,7 @@ import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.KeyRange;
 import io.kvmesh.api.KvMirror;
 import io.kvmesh.api.WatchOptions;
+import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.watch.Change;
 import io.kvmesh.watch.ChangeListener;
@@ -21,6 +22,7 @@ import java.util.Set;
 import java.util.Spliterator;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.BiPredicate;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -34,8 +36,13 @@ final class Mirror<K, V> extends AbstractMap<K, V> implements KvMirror<K, V> {
     private final Copy<K, V> copy;
     private final WatchDriver watch;
 
-    /** @param load how many resets came before the entry */
-    private record Loaded<K, V>(Map.Entry<K, V> entry, int load) {}
+    /**
+     * An entry of the copy.
+     *
+     * @param load how many resets came before the entry
+     * @param endMicros when its TTL is over, since the event for that can be late; {@link Cell#NEVER} if it has none
+     */
+    private record Loaded<K, V>(Map.Entry<K, V> entry, int load, long endMicros) {}
 
     private Mirror(MapState<K, V> state, Copy<K, V> copy, WatchDriver watch) {
         this.state = state;
@@ -56,7 +63,7 @@ final class Mirror<K, V> extends AbstractMap<K, V> implements KvMirror<K, V> {
     @Override
     public @Nullable V get(Object key) {
         Loaded<K, V> loaded = entries().get(state.keyOfObject(key));
-        return loaded == null ? null : loaded.entry.getValue();
+        return loaded == null || isOver(loaded) ? null : loaded.entry.getValue();
     }
 
     @Override
@@ -80,18 +87,18 @@ final class Mirror<K, V> extends AbstractMap<K, V> implements KvMirror<K, V> {
         return Collections.unmodifiableSet(new AbstractSet<>() {
             @Override
             public Iterator<Map.Entry<K, V>> iterator() {
-                return entries().values().stream().map(Loaded::entry).iterator();
+                return living().map(Loaded::entry).iterator();
             }
 
             /** Promises no size, which could change during the walk. */
             @Override
             public Spliterator<Map.Entry<K, V>> spliterator() {
-                return entries().values().stream().map(Loaded::entry).spliterator();
+                return living().map(Loaded::entry).spliterator();
             }
 
             @Override
             public int size() {
-                return entries().size();
+                return Mirror.this.size();
             }
         });
     }
@@ -116,7 +123,7 @@ final class Mirror<K, V> extends AbstractMap<K, V> implements KvMirror<K, V> {
 
             @Override
             public int size() {
-                return entries().size();
+                return Mirror.this.size();
             }
         });
     }
@@ -136,9 +143,27 @@ final class Mirror<K, V> extends AbstractMap<K, V> implements KvMirror<K, V> {
 
             @Override
             public int size() {
-                return entries().size();
+                return Mirror.this.size();
             }
         });
+    }
+
+    @Override
+    public int size() {
+        return copy.hasTimesToLive ? (int) living().count() : entries().size();
+    }
+
+    @Override
+    public boolean isEmpty() {
+        return living().findAny().isEmpty();
+    }
+
+    private Stream<Loaded<K, V>> living() {
+        return entries().values().stream().filter(loaded -> !isOver(loaded));
+    }
+
+    private boolean isOver(Loaded<K, V> loaded) {
+        return loaded.endMicros != Cell.NEVER && loaded.endMicros <= watch.nowMicros();
     }
 
     private Map<Key, Loaded<K, V>> entries() {
@@ -162,6 +187,7 @@ final class Mirror<K, V> extends AbstractMap<K, V> implements KvMirror<K, V> {
         final Map<Key, Loaded<K, V>> entries = new ConcurrentHashMap<>();
         private final MapState<K, V> state;
         private final BiPredicate<? super K, ? super V> filter;
+        volatile boolean hasTimesToLive;
         private int load;
         private boolean isReloading;
 
@@ -173,11 +199,18 @@ final class Mirror<K, V> extends AbstractMap<K, V> implements KvMirror<K, V> {
         /** If the codec or the filter throws, the key is left out rather than kept with an outdated value. */
         @Override
         public void onChange(Change change) {
+            Cell.Idle idle = change.cell().idle();
+            long endMicros = idle == null ? change.cell().expiryMicros() : idle.limitMicros();
+            if (endMicros != Cell.NEVER) {
+                hasTimesToLive = true;
+            }
             Loaded<K, V> next = null;
             try {
                 V value = change.hasValue() ? state.found(change.cell()) : null;
                 K key = state.decodeKey(change.key());
-                next = value != null && filter.test(key, value) ? new Loaded<>(Map.entry(key, value), load) : null;
+                next = value != null && filter.test(key, value)
+                        ? new Loaded<>(Map.entry(key, value), load, endMicros)
+                        : null;
             } finally {
                 if (next == null) {
                     entries.remove(change.key());

@@ -18,10 +18,13 @@ public enum Lane {
     COMPACT(2, 256),
     /** Keeps hints for members that missed a write, and replays them: the only user of the hint store. */
     HINT(1, 1_024),
-    /** Runs code of the user: completions of asynchronous calls, listeners. */
+    /** Runs code of the user: completions of asynchronous calls, listeners of health and members. */
     CALLBACK(2, 16_384),
     /** Runs {@link Job}s, whose code may wait. Its threads end when there is nothing to do. */
-    JOB(16, 256);
+    JOB(16, 256),
+
+    /** Runs the listeners of watches, which may block. A task that finds no idle thread gets a new one at once. */
+    LISTENER(256, 8_192);
 
     /** So many callbacks may wait for something at once. */
     static final int CALLBACKS_WAITING_MAX = 256;
@@ -32,6 +35,11 @@ public enum Lane {
     Lane(int threads, int tasksMax) {
         this.threads = threads;
         this.tasksMax = tasksMax;
+    }
+
+    /** Whether the lane runs code of the user. Its tasks also run when they still wait at the scheduler's close. */
+    public boolean isOfUser() {
+        return this == CALLBACK || this == LISTENER;
     }
 
     /** How many tasks run at once at most. */

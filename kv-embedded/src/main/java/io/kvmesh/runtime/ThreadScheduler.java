@@ -47,7 +47,7 @@ public final class ThreadScheduler implements Scheduler {
         for (Lane lane : Lane.values()) {
             String threadName = prefix + lane.name().toLowerCase(Locale.ROOT);
             int threads = lane.threads(processors);
-            boolean isOfUser = lane == Lane.CALLBACK;
+            boolean isOfUser = lane.isOfUser();
             lanes.put(
                     lane,
                     new LaneWorkers(

@@ -162,8 +162,8 @@ final class ChangeFeed {
         ChangeRequest.Listing listing = request.listing();
         if (expiries == null) {
             expiries = new ExpiryQueue(request.recentMicros(), ExpiryQueue.KEYS_MAX);
-        } else if (listing != null && listing.next() == null && listing.sinceMicros() != Long.MIN_VALUE) {
-            // The watch has missed notices, and a listing by timestamps does not show old values that have expired.
+        } else if (listing != null && listing.next() == null) {
+            // The watch may have missed notices, and a listing does not show old values that have expired.
             expiries.rewind(request.recentMicros());
         }
     }

@@ -61,6 +61,8 @@ final class FeedService {
     private final HybridClock hlc;
     private final BiConsumer<NodeId, ChangeReply> replies;
     private final Sweeper sweeper;
+    private final SerialTasks polls;
+    private final SerialTasks listings;
     private final Map<MapId, ChangeFeed> feeds = new ConcurrentSkipListMap<>();
 
     // Guarded by the monitor.
@@ -75,6 +77,8 @@ final class FeedService {
         this.clock = context.clock();
         this.hlc = context.stamps();
         this.replies = replies;
+        this.polls = new SerialTasks(scheduler);
+        this.listings = new SerialTasks(scheduler);
         this.sweeper = new Sweeper("looking for expiring keys", engine, scheduler, clock);
     }
 
@@ -151,7 +155,7 @@ final class FeedService {
     }
 
     private void answerSoon(ChangeFeed feed, ChangeFeed.Waiting asked) {
-        scheduler.offer(Lane.READ, () -> answer(feed, asked));
+        (asked.request.listing() == null ? polls : listings).offer(() -> answer(feed, asked));
     }
 
     /** The fence is asked afterwards too: meanwhile partitions may have been dropped, or a stream may have begun. */

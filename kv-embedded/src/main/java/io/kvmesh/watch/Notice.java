@@ -80,6 +80,14 @@ record Notice(
                 expiredMicros);
     }
 
+    boolean hasLargePrevious() {
+        return valueBytes(previous) > VALUE_BYTES_MAX;
+    }
+
+    Notice withoutPrevious() {
+        return new Notice(key, version, flags & ~HAS_PREVIOUS, cell, null, expiredMicros);
+    }
+
     /** About what the notice takes in memory. */
     int bytes() {
         return OVERHEAD_BYTES + key.length() + valueBytes(cell) + valueBytes(previous);

@@ -1,5 +1,6 @@
 package io.kvmesh.watch;
 
+import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
 
@@ -19,6 +20,11 @@ final class NoticeLog {
     private long first;
     private long end;
     private long bytes;
+
+    /** The positions of large previous values. They have a budget of their own, so that they push out no notice. */
+    private final ArrayDeque<Long> large = new ArrayDeque<>();
+
+    private long largeBytes;
     private List<Block> dropped = new ArrayList<>();
 
     /** The dropped notices up to a position, from the end of the block before. */
@@ -37,7 +43,7 @@ final class NoticeLog {
     }
 
     void add(Notice notice) {
-        while (first < end && (end - first == NOTICES_MAX || bytes + notice.bytes() > BYTES_MAX)) {
+        while (first < end && (end - first == NOTICES_MAX || bytes + smallBytes(notice) > BYTES_MAX)) {
             dropFirst();
         }
         if (end - first == ring.length) {
@@ -48,7 +54,24 @@ final class NoticeLog {
             ring = larger;
         }
         ring[indexOf(end++, ring)] = notice;
-        bytes += notice.bytes();
+        bytes += smallBytes(notice);
+        if (notice.hasLargePrevious()) {
+            large.add(end - 1);
+            largeBytes += Notice.valueBytes(notice.previous());
+        }
+        while (largeBytes > BYTES_MAX && large.size() > 1) {
+            dropFirstLargePrevious();
+        }
+    }
+
+    private void dropFirstLargePrevious() {
+        long position = large.remove();
+        largeBytes -= Notice.valueBytes(get(position).previous());
+        ring[indexOf(position, ring)] = get(position).withoutPrevious();
+    }
+
+    private static int smallBytes(Notice notice) {
+        return notice.bytes() - (notice.hasLargePrevious() ? Notice.valueBytes(notice.previous()) : 0);
     }
 
     /** A timestamp that is not above those of the dropped writes from a position on. */
@@ -72,7 +95,10 @@ final class NoticeLog {
         } else if (micros < dropped.get(dropped.size() - 1).microsMin) {
             dropped.set(dropped.size() - 1, new Block(dropped.get(dropped.size() - 1).end, micros));
         }
-        bytes -= notice.bytes();
+        if (notice.hasLargePrevious()) {
+            dropFirstLargePrevious();
+        }
+        bytes -= smallBytes(notice);
         ring[indexOf(first++, ring)] = null;
     }
 

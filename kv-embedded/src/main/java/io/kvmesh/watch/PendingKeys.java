@@ -35,6 +35,9 @@ final class PendingKeys {
     private static final long RETRY_MICROS = TimeUnit.MILLISECONDS.toMicros(250);
     private static final int READS_MAX = 64;
 
+    /** A read of a large value counts as so many, since its result is kept whatever room the listener has. */
+    private static final int LARGE_READ_WEIGHT = 16;
+
     /** So many reads may miss a slow replica before its notice is given up. */
     private static final int OLDER_READS_MAX = 3;
 
@@ -112,6 +115,8 @@ final class PendingKeys {
         boolean isRead;
 
         boolean hasReadBegun;
+        boolean isLarge;
+        int readWeight;
         int olderReads;
 
         Pending(Key key, long readAt) {
@@ -188,6 +193,7 @@ final class PendingKeys {
         Pending pending = pendingOf(key);
         Candidate candidate = pending.candidates.computeIfAbsent(version, absent -> new Candidate());
         candidate.claims.add(source.claim(notice));
+        pending.isLarge |= notice.is(Notice.LARGE);
         candidate.add(notice, context.quorumOf(key).bit(source.node));
         if (notice.is(Notice.VOTE)) {
             candidate.deliveries = Math.min(candidate.deliveries, deliveries);
@@ -306,7 +312,8 @@ final class PendingKeys {
             Pending pending = toRead.remove();
             if (isPresent(pending)) {
                 pending.hasReadBegun = true;
-                reads++;
+                pending.readWeight = pending.isLarge ? LARGE_READ_WEIGHT : 1;
+                reads += pending.readWeight;
                 context.read(new Read(pending));
             }
         }
@@ -393,7 +400,7 @@ final class PendingKeys {
 
     /** Returns false if the watch was reset during the read. */
     private boolean endRead(Pending pending, long pauseMicros) {
-        reads--;
+        reads -= pending.readWeight;
         pending.isRead = false;
         pending.hasReadBegun = false;
         pending.readAt = context.now() + pauseMicros;

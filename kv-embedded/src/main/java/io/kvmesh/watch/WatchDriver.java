@@ -12,7 +12,6 @@ import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
 import io.kvmesh.runtime.Signal;
 import java.time.Duration;
-import java.time.temporal.ChronoUnit;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Iterator;
@@ -27,12 +26,12 @@ import org.slf4j.LoggerFactory;
  * Runs one {@link WatchMachine}, and calls its listener. Guarded by its own monitor, which is held neither during an
  * effect nor during a call of the listener.
  *
- * <p>The listener runs on {@link Lane#CALLBACK}, in one task at a time. A task ends after a millisecond and is offered
+ * <p>The listener runs on {@link Lane#LISTENER}, in one task at a time. A task ends after 10 ms and is offered
  * again, so that the watches of a member take turns.
  */
 public final class WatchDriver implements KvWatch {
     private static final Logger LOG = LoggerFactory.getLogger(WatchDriver.class);
-    private static final long TURN_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
+    private static final long TURN_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
     private static final Duration TIMEOUT_MAX = Duration.ofDays(365);
 
     private final Watches watches;
@@ -42,6 +41,7 @@ public final class WatchDriver implements KvWatch {
     private final ChangeListener listener;
     private final WatchReads reads;
     private final Signal attached = new Signal();
+    private final Signal loaded = new Signal();
     private final WatchMachine machine;
 
     // All below is guarded by the monitor.
@@ -50,6 +50,7 @@ public final class WatchDriver implements KvWatch {
     private ClusterView view;
     private boolean isPerforming;
     private boolean isDelivering;
+    private long listenerCalls;
     private long timerAt = Long.MAX_VALUE;
     private Scheduler.@Nullable Cancellable timer;
 
@@ -98,7 +99,11 @@ public final class WatchDriver implements KvWatch {
         if (mayWait) {
             member.blocking().awaitInterrupted(attached, member.clock().monotonicNanos() + waitNanos);
         }
-        if (!attached.isFired() && mayWait && spec.isOrdered()) {
+        // A standalone store that is merely busy catches up instead.
+        if (!attached.isFired()
+                && mayWait
+                && spec.isOrdered()
+                && !member.coordinator().isAlone()) {
             close();
             throw unavailable("be watched");
         }
@@ -112,12 +117,13 @@ public final class WatchDriver implements KvWatch {
      * @throws UnavailableException if they stall, or the thread is interrupted; the watch is closed then
      */
     public void awaitLoaded() {
+        long waitNanos = 2_000 * watches.limits().writeMicros();
         long work = 0;
-        Duration timeout = Duration.of(2 * watches.limits().writeMicros(), ChronoUnit.MICROS);
-        while (member.blocking().mayWait() && !awaitCurrent(timeout)) {
+        while (member.blocking().mayWait()
+                && !awaitSignal(loaded, member.clock().monotonicNanos() + waitNanos)) {
             long before = work;
             synchronized (this) {
-                work = machine.work();
+                work = machine.work() + listenerCalls;
             }
             if (work == before) {
                 close();
@@ -217,8 +223,8 @@ public final class WatchDriver implements KvWatch {
     }
 
     private void deliverSoon() {
-        if (!member.scheduler().offer(Lane.CALLBACK, this::deliver)) {
-            member.scheduler().schedule(Lane.CALLBACK, 0, this::deliver);
+        if (!member.scheduler().offer(Lane.LISTENER, this::deliver)) {
+            member.scheduler().schedule(Lane.LISTENER, 0, this::deliver);
         }
     }
 
@@ -249,6 +255,7 @@ public final class WatchDriver implements KvWatch {
             tellsEnd = item == null && owesEnd;
             owesEnd &= !tellsEnd;
             isDelivering = item != null;
+            listenerCalls++;
         }
         if (hasMadeRoom) {
             feed(() -> {});
@@ -284,6 +291,9 @@ public final class WatchDriver implements KvWatch {
 
     private synchronized void onProgressTold(long time) {
         progressNanos = member.clock().monotonicNanos();
+        if (!loaded.isFired()) {
+            loaded.fire();
+        }
         for (Iterator<Waiter> each = waiters.iterator(); each.hasNext(); ) {
             Waiter waiter = each.next();
             if (waiter.time <= time) {
@@ -303,18 +313,29 @@ public final class WatchDriver implements KvWatch {
         Signal signal = new Signal();
         feed(() -> waiters.add(new Waiter(machine.requireCurrent(), signal)));
         try {
-            requireRunning();
-            boolean isCurrent = member.blocking().await(signal, deadlineNanos);
-            requireRunning();
-            return isCurrent;
-        } catch (InterruptedException e) {
-            // The thread stays interrupted.
-            return false;
+            return awaitSignal(signal, deadlineNanos);
         } finally {
             synchronized (this) {
                 waiters.removeIf(waiter -> waiter.signal.equals(signal));
             }
         }
+    }
+
+    private boolean awaitSignal(Signal signal, long deadlineNanos) {
+        requireRunning();
+        try {
+            boolean isFired = member.blocking().await(signal, deadlineNanos);
+            requireRunning();
+            return isFired;
+        } catch (InterruptedException e) {
+            // The thread stays interrupted.
+            return false;
+        }
+    }
+
+    /** The time by which values expire. */
+    public long nowMicros() {
+        return member.hlc().nowMicros();
     }
 
     /** Throws as {@link #awaitCurrent} does, if the watch is over or its map is. */
@@ -352,6 +373,7 @@ public final class WatchDriver implements KvWatch {
             }
             waiters.forEach(waiter -> waiter.signal.fire());
             attached.fire();
+            loaded.fire();
             startsTask = tellsListener && !isDelivering;
             isDelivering |= startsTask;
         }

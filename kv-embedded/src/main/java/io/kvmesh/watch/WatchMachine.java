@@ -330,7 +330,12 @@ final class WatchMachine implements PendingKeys.Context {
         long sinceMicros = Math.max(Math.min(droppedMicros, recentMicros()), Long.MIN_VALUE + 1);
         // A replica that counts has listed the present entries already.
         boolean listsAll = state == State.LOADING && !counts(source);
-        distrust(source);
+        if (counts(source)) {
+            // What it has settled stays true. Otherwise steady overruns would never let a quorum be settled at once.
+            source.mark = null;
+        } else {
+            distrust(source);
+        }
         ChangeRequest.Listing first = new ChangeRequest.Listing(listsAll ? Long.MIN_VALUE : sinceMicros, null);
         source.catchUp = new Source.CatchUp(first, now, isForDropped && !listsAll);
         if (!listsAll) {

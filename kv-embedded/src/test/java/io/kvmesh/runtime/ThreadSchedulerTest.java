@@ -98,7 +98,10 @@ class ThreadSchedulerTest {
     }
 
     @ParameterizedTest
-    @EnumSource(value = Lane.class, names = "CALLBACK", mode = EnumSource.Mode.EXCLUDE)
+    @EnumSource(
+            value = Lane.class,
+            names = {"CALLBACK", "LISTENER"},
+            mode = EnumSource.Mode.EXCLUDE)
     @Tag("slow")
     void runsAsManyTasksAtOnceAsTheLaneHasThreads(Lane lane) {
         AtomicInteger running = new AtomicInteger();
@@ -138,7 +141,10 @@ class ThreadSchedulerTest {
     }
 
     @ParameterizedTest
-    @EnumSource(value = Lane.class, names = "CALLBACK", mode = EnumSource.Mode.EXCLUDE)
+    @EnumSource(
+            value = Lane.class,
+            names = {"CALLBACK", "LISTENER"},
+            mode = EnumSource.Mode.EXCLUDE)
     @Tag("slow")
     void refusesATaskWhenTheLaneIsFull(Lane lane) {
         AtomicInteger ran = new AtomicInteger();

@@ -36,6 +36,19 @@ class FeedPartsTest {
     }
 
     @Test
+    void largePreviousValuesPushOutNoNotice() {
+        NoticeLog log = new NoticeLog();
+        Cell previous = Cell.of(new byte[1 << 20], version(0));
+        for (int i = 0; i < 40; i++) {
+            log.add(new Notice(key(i), version(1), Notice.HAS_PREVIOUS, null, previous, Cell.NEVER));
+        }
+
+        assertThat(log.first()).isZero();
+        assertThat(log.get(23).is(Notice.HAS_PREVIOUS)).isFalse();
+        assertThat(log.get(24).previous()).isEqualTo(previous);
+    }
+
+    @Test
     void aFullQueueOfExpiriesGetsTheRestByFurtherWalks() {
         ExpiryQueue queue = new ExpiryQueue(0, 8);
         List<Long> expired = new ArrayList<>();

@@ -23,6 +23,9 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Tag;
@@ -59,6 +62,31 @@ class StandaloneWatchTest {
     @Test
     void blockedListenersHoldUpNeitherWritersNorOtherWatches() {
         assertLastStatesArrive(2_000, 20);
+    }
+
+    /** A thread that spins is runnable, as one is that waits for a socket. */
+    @Test
+    void listenersThatStayRunnableHoldUpNeitherWatchesNorAsynchronousCalls() throws Exception {
+        AtomicBoolean released = new AtomicBoolean();
+        try (KvStore store = open()) {
+            KvMap<Integer, Integer> map = store.map("m", Integer.class, Integer.class);
+            CountDownLatch entered = new CountDownLatch(3);
+            for (int i = 0; i < 3; i++) {
+                map.watch(1, event -> {
+                    entered.countDown();
+                    while (!released.get()) {
+                        Thread.onSpinWait();
+                    }
+                });
+            }
+            try {
+                map.set(1, 1);
+                assertThat(entered.await(1, TimeUnit.MINUTES)).isTrue();
+                assertThat(map.async().get(1).get(1, TimeUnit.MINUTES)).isEqualTo(1);
+            } finally {
+                released.set(true);
+            }
+        }
     }
 
     /** More keys than the feed and the table of delivered states hold. */
@@ -136,7 +164,7 @@ class StandaloneWatchTest {
         try (KvStore store = open()) {
             KvMap<Integer, Integer> map = store.map("m", Integer.class, Integer.class);
             List<KvWatch> watches = IntStream.range(0, Watches.WATCHES_MAX)
-                    .mapToObj(key -> map.watch(key, event -> {}))
+                    .mapToObj(key -> map.watch(key, WatchOptions.DEFAULT.withPresent(), event -> {}))
                     .toList();
 
             assertThatThrownBy(() -> map.watch(0, event -> {})).isInstanceOf(OverloadedException.class);

@@ -288,6 +288,34 @@ class WatchMachineTest implements WatchMachine.Effects {
     }
 
     @Test
+    void replicasThatAreOverrunDuringEachListingStillMakeProgress() {
+        pass(SECOND / 2);
+        reply(A, START, List.of());
+        reply(B, START, List.of());
+        reply(A);
+        reply(A, START, List.of());
+        assertThat(requestOf(A).kind()).isEqualTo(ChangeRequest.Kind.LIST);
+        assertThat(told()).isEmpty();
+
+        reply(B);
+
+        assertThat(told()).containsExactly("progress");
+    }
+
+    @Test
+    void fewLargeValuesAreReadAtOnce() {
+        Cell large = cell("v".repeat(Notice.VALUE_BYTES_MAX + 1), 1);
+        List<Notice> notices = IntStream.range(0, 20)
+                .mapToObj(i -> Notice.of(key("k" + i), large, Notice.VOTE, null, Cell.NEVER))
+                .toList();
+
+        reply(A, ChangeReply.NONE_DROPPED, notices);
+        reply(B, ChangeReply.NONE_DROPPED, notices);
+
+        assertThat(reads).hasSize(4);
+    }
+
+    @Test
     void aCatchUpBeyondGcGraceIsAReset() {
         pass(20_000 * SECOND);
         runs.putAll(Map.of(A, 2L, B, 2L));

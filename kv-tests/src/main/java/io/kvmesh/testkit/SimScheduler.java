@@ -41,7 +41,7 @@ final class SimScheduler implements Scheduler {
         process.loop().checkThread();
         SimLane tasks = lanes.get(lane);
         boolean accepted = tasks != null && !isStopped(lane) && tasks.offer(new Offered(lane, task));
-        if (accepted && lane == Lane.CALLBACK) {
+        if (accepted && lane.isOfUser()) {
             callbacks++;
         }
         return accepted;
@@ -103,7 +103,7 @@ final class SimScheduler implements Scheduler {
     }
 
     private boolean isStopped(Lane lane) {
-        return !process.isAlive() || (closed && lane != Lane.CALLBACK);
+        return !process.isAlive() || (closed && !lane.isOfUser());
     }
 
     /** A task in its lane, with the text of the task. Confined to the simulation's thread. */
@@ -118,7 +118,7 @@ final class SimScheduler implements Scheduler {
 
         @Override
         public void run() {
-            if (lane == Lane.CALLBACK) {
+            if (lane.isOfUser()) {
                 callbacks--;
             }
             if (!isStopped(lane)) {

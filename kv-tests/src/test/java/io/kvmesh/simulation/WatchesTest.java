@@ -107,6 +107,19 @@ class WatchesTest {
     }
 
     @KvSim(members = 3, seeds = 1)
+    void aMirrorThatIsCutOffHidesAnEntryAtTheEndOfItsTtl(SimCluster cluster) {
+        map(cluster, 0).withTimeToLive(Duration.ofSeconds(1)).set("k", "v");
+        KvMirror<String, String> mirror = map(cluster, 2).mirror(KeyRange.all());
+        assertThat(mirror).containsOnlyKeys("k");
+
+        cluster.network().isolate(2);
+        cluster.runFor(Duration.ofSeconds(1));
+
+        assertThat(mirror.get("k")).isNull();
+        assertThat(mirror).hasSize(0).isEmpty();
+    }
+
+    @KvSim(members = 3, seeds = 1)
     void aTokenResumesOnAnotherMemberWithTheDeletionsSince(SimCluster cluster) {
         KvMap<String, String> writer = map(cluster, 0);
         writer.putAll(Map.of("kept", "1", "changed", "1", "deleted", "1"));
