@@ -54,6 +54,9 @@ class TortureTest {
             assertThat(Words.number(result, "acknowledged")).isGreaterThan(300);
             assertThat(Words.number(result, "keys_judged")).isGreaterThanOrEqualTo(6L * SharedKeyCallers.KEYS);
             assertThat(Words.number(result, "shared_calls")).isGreaterThan(300);
+            assertThat(Words.number(result, "set_adds")).isPositive();
+            assertThat(Words.number(result, "counter_adds")).isPositive();
+            assertThat(Words.number(result, "entries_compared")).isPositive();
             assertThat(Words.number(result, "operations_one_down")).isPositive();
             assertThat(Double.parseDouble(Words.text(result, "availability_one_down")))
                     .isGreaterThan(0.99);

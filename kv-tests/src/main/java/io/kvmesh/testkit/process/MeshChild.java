@@ -91,6 +91,7 @@ public final class MeshChild {
         Assignments assignments = new Assignments(map, script);
         SharedKeyCallers shared =
                 new SharedKeyCallers(store, link::line, failure -> MeshWriters.reportIfUndocumented(link, failure));
+        FeatureCaller features = new FeatureCaller(link, store);
         String line = link.nextCommand();
         while (line != null && !line.equals("stop")) {
             Map<String, String> words = Words.parse(line);
@@ -103,7 +104,11 @@ public final class MeshChild {
                             Words.text(words, "name"),
                             Words.text(words, "prefix"),
                             Duration.of(Words.number(words, "rest"), ChronoUnit.MICROS));
+                case "features" -> features.start(Duration.of(Words.number(words, "rest"), ChronoUnit.MICROS));
+                case "readMerged" -> link.answer("merged", features.readMerged(Words.text(words, "sets")));
+                case "readViews" -> link.answer("views", features.readViews());
                 case "pause" -> {
+                    features.stop();
                     shared.stop();
                     link.answer("paused", writers.stop());
                 }

@@ -10,6 +10,8 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.locks.LockSupport;
 
 /**
  * Members in processes of their own, three unless told otherwise, and what was acknowledged to their writers. Used by
@@ -20,6 +22,12 @@ public final class MeshProcesses implements AutoCloseable {
     public static final int PARTITIONS = 256;
     public static final Duration PATIENCE = Duration.ofSeconds(40);
 
+    /** How long hints may take to bring an addition that only one replica has. */
+    private static final Duration CONVERGENCE_MAX = Duration.ofSeconds(90);
+
+    private static final Duration BETWEEN_READS = Duration.ofMillis(200);
+    private static final Duration VIEWS_MAX = Duration.ofMinutes(3);
+
     private final Path directory;
     private final Path javaHome;
     private final List<String> writes;
@@ -29,6 +37,7 @@ public final class MeshProcesses implements AutoCloseable {
 
     private final Ledger ledger;
     private final SharedKeyHistory history = new SharedKeyHistory();
+    private final FeatureLedger features = new FeatureLedger();
     private boolean sharesKeys;
     private int historyChecks;
     private int sharedCommands;
@@ -72,7 +81,7 @@ public final class MeshProcesses implements AutoCloseable {
         restMicros = rest.toNanos() / 1_000;
     }
 
-    /** From now on, callers that race for shared keys start and pause together with each member's writers. */
+    /** From now on, callers of shared keys and a {@link FeatureCaller} start and pause with each member's writers. */
     void shareKeys() {
         sharesKeys = true;
     }
@@ -171,6 +180,7 @@ public final class MeshProcesses implements AutoCloseable {
         member(number).send("write writers=" + names + " sequences=" + sequences + " rest=" + restMicros);
         if (sharesKeys) {
             member(number).send("share " + sharedWords() + " rest=" + restMicros);
+            member(number).send("features rest=" + restMicros);
         }
     }
 
@@ -190,6 +200,37 @@ public final class MeshProcesses implements AutoCloseable {
         if (!history.faults().isEmpty()) {
             throw new IllegalStateException(String.join("\n", history.faults()));
         }
+    }
+
+    /** Reads sets and counters through one member until they have all additions. All writers must be paused. */
+    void checkMergedThrough(int number) {
+        String command = "readMerged sets=" + features.setsToCheck();
+        long deadlineNanos = System.nanoTime() + CONVERGENCE_MAX.toNanos();
+        while (true) {
+            Optional<String> missing = features.missingIn(member(number).ask(command, "merged", PATIENCE));
+            if (missing.isEmpty()) {
+                return;
+            }
+            if (System.nanoTime() - deadlineNanos > 0) {
+                throw new IllegalStateException(missing.get() + ", through member " + number + " and for "
+                        + CONVERGENCE_MAX.toSeconds() + " s" + member(number).describeOutput());
+            }
+            LockSupport.parkNanos(BETWEEN_READS.toNanos());
+        }
+    }
+
+    /** Compares the mirror of each member, and an index query through it, with the map. All writers must be paused. */
+    void checkViews() {
+        for (int i = 0; i < size(); i++) {
+            member(i).send("readViews");
+        }
+        for (int i = 0; i < size(); i++) {
+            features.compareViews(member(i).await("views", VIEWS_MAX));
+        }
+    }
+
+    FeatureLedger features() {
+        return features;
     }
 
     public Map<String, String> pauseWriters(int number) {
@@ -287,6 +328,8 @@ public final class MeshProcesses implements AutoCloseable {
     private void onLine(String line) {
         if (line.startsWith(SharedKeyHistory.MARK)) {
             history.onLine(line);
+        } else if (line.startsWith(FeatureLedger.MARK)) {
+            features.onLine(line);
         } else {
             ledger.onLine(line);
         }

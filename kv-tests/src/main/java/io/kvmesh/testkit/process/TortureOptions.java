@@ -16,7 +16,8 @@ record TortureOptions(int minutes, int members, long seed, boolean tls) {
           Members in separate JVMs write at QUORUM while one or two of them are killed (kill -9) or stopped, also
           while they start, or all are killed at once, a round at a time. Every acknowledged write is verified after
           each round. Other callers race for shared keys through all members, with set, merge, get and more, some with
-          slow functions. Their history is checked for linearizability after each round.
+          slow functions. Their history is checked for linearizability after each round. All members also add to sets
+          and counters that merge by themselves, and write a map whose mirrors and index are compared with it.
           --minutes M   how long, from 1 to 100000 (default 30); the round that has begun is played to its end
           --members N   how many, from 3 to 9 (default 3)
           --seed S      draws the rounds; a number (default: a new one, which is printed)
@@ -27,7 +28,8 @@ record TortureOptions(int minutes, int members, long seed, boolean tls) {
           killed or stopped until all saw each other again. These figures leave out the calls of shared keys:
           shared_calls, of which shared_failed had no effect and shared_unknown had an unknown outcome. keys_undecided:
           shared keys without a final read. The exit status is 1 if an acknowledged write was lost, a value was wrong,
-          a shared key was undecided or not linearizable, or a call failed in a way that is not documented.
+          a shared key was undecided or not linearizable, a mirror or an index differed from its map, or a call failed
+          in a way that is not documented.
         """;
 
     private static final int MINUTES_MAX = 100_000;

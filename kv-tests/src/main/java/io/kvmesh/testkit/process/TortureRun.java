@@ -19,6 +19,7 @@ import java.util.concurrent.locks.LockSupport;
  *   <li>When all members see each other again, the writers pause and a member reads all keys at QUORUM.
  *   <li>The ledger tells whether what was read may be so.
  *   <li>The history of the keys that the callers of all members shared in this round must be linearizable.
+ *   <li>Sets and counters must have all acknowledged additions, and mirrors and index queries must equal their map.
  * </ol>
  *
  * <p>What share of the calls succeeded while one member was down is counted at the others, from the moment of the harm
@@ -204,6 +205,8 @@ public final class TortureRun {
         tally.sample(allMembers());
         allMembers().forEach(mesh::readAllThrough);
         mesh.checkSharedKeysThrough(0);
+        allMembers().forEach(mesh::checkMergedThrough);
+        mesh.checkViews();
         mesh.stop();
     }
 
@@ -215,7 +218,7 @@ public final class TortureRun {
                 Locale.ROOT,
                 "members=%d rounds=%d kills=%d stops=%d operations=%d acknowledged=%d increments=%d locks=%d "
                         + "unknown=%d lost=%d wrong=%d undocumented=%d failures=%s operations_one_down=%d "
-                        + "availability_one_down=%.5f %s",
+                        + "availability_one_down=%.5f %s %s",
                 mesh.size(),
                 rounds,
                 kills,
@@ -231,7 +234,8 @@ public final class TortureRun {
                 total.failuresText(),
                 oneDown.calls(),
                 oneDown.availability(),
-                mesh.history().counts().toWords());
+                mesh.history().counts().toWords(),
+                mesh.features().toWords());
     }
 
     private List<Integer> allMembers() {
@@ -310,6 +314,8 @@ public final class TortureRun {
         int reader = random.nextInt(mesh.size());
         mesh.readAllThrough(reader);
         mesh.checkSharedKeysThrough(reader);
+        mesh.checkMergedThrough(reader);
+        mesh.checkViews();
         rounds++;
         out.printf(
                 "round %d: %s; %d acknowledged, %d reads verified, %d calls of shared keys checked%n",

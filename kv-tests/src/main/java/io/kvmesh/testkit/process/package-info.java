@@ -7,6 +7,7 @@
  *
  * <p>Calls that race for one key are recorded by {@link io.kvmesh.testkit.process.RecordingCaller}, and checked for
  * linearizability by {@link io.kvmesh.testkit.process.SharedKeyHistory}.
+ * {@link io.kvmesh.testkit.process.FeatureLedger} checks sets, counters, mirrors and indexes.
  */
 @NullMarked
 package io.kvmesh.testkit.process;
