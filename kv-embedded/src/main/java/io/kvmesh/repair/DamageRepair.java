@@ -160,7 +160,7 @@ public final class DamageRepair {
                     plan.legs().size());
             boolean wasHeldUp = false;
             while (!isFetched()) {
-                if (separateAllIfSiblings() || (!wasHeldUp && separate(damage))) {
+                if (separateAllIfWritesRead() || (!wasHeldUp && separate(damage))) {
                     clearObstacle(damage);
                     return PAUSE_NANOS_MIN;
                 }
@@ -189,9 +189,9 @@ public final class DamageRepair {
             }
         }
 
-        /** A fetched cell is joined with the present one, so any damaged table of the map can keep it out. */
-        private boolean separateAllIfSiblings() {
-            if (!RepairSeams.hasSiblings(seams.engine(), damage.map())) {
+        /** With siblings or an index a write reads the present cell, so any damaged table of the map can block it. */
+        private boolean separateAllIfWritesRead() {
+            if (!seams.engine().rules(damage.map()).needsPresent()) {
                 return false;
             }
             boolean isChanged = false;

@@ -3,6 +3,7 @@ package io.kvmesh.fuzz;
 import com.sun.management.ThreadMXBean;
 import io.kvmesh.codec.ValuesTarget;
 import io.kvmesh.http.RequestsTarget;
+import io.kvmesh.index.IndexesTarget;
 import io.kvmesh.model.SiblingsTarget;
 import io.kvmesh.storage.FilesTarget;
 import io.kvmesh.storage.log.LogRecordsTarget;
@@ -19,8 +20,18 @@ import org.jspecify.annotations.Nullable;
 
 /** The targets by their names, and the entry for Jazzer, which kv-tests/bin/fuzz starts. */
 public final class Fuzz {
-    static final List<String> NAMES =
-            List.of("units", "frames", "messages", "blocks", "log", "files", "siblings", "changes", "values", "http");
+    static final List<String> NAMES = List.of(
+            "units",
+            "frames",
+            "messages",
+            "blocks",
+            "log",
+            "files",
+            "siblings",
+            "changes",
+            "indexes",
+            "values",
+            "http");
 
     /**
      * What an input may make a decoder allocate beside a multiple of its own size: buffers, or the opening of a store.
@@ -41,6 +52,7 @@ public final class Fuzz {
             case "files" -> new FilesTarget(directory);
             case "siblings" -> new SiblingsTarget();
             case "changes" -> new ChangesTarget();
+            case "indexes" -> new IndexesTarget();
             case "values" -> new ValuesTarget();
             case "http" -> new RequestsTarget(directory);
             default -> throw new IllegalArgumentException("target '" + name + "' must be one of " + NAMES);

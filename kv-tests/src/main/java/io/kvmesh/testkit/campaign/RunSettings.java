@@ -92,6 +92,9 @@ record RunSettings(
         if (scenario.hasSiblings()) {
             return SiblingRun.settings(drawn, scenario, random);
         }
+        if (scenario.equals(Scenario.INDEX)) {
+            return IndexCallers.settings(drawn, random);
+        }
         if (scenario.equals(Scenario.LEASES)) {
             return drawn.withHotKeys(random);
         }

@@ -139,12 +139,23 @@ record Scenario(
 
     static final Scenario SIBLINGS_PRUNING =
             of("siblings-pruning", "maps with siblings whose removals are forgotten and whose vectors are pruned");
+    /** Its load is that of {@link IndexCallers}, beside the common one. */
+    static final Scenario INDEX = of(
+            "index",
+            "indexes are built, queried and dropped, among cuts, kills, losses of power, bad disks and moves",
+            Group.NETWORK,
+            Group.PROCESS,
+            Group.POWER,
+            Group.DISK,
+            Group.TABLES,
+            Group.MEMBERS);
+
     private static final List<Scenario> RACES = List.of(ATOMIC, ATOMIC_POWER, ATOMIC_MEMBERS, ATOMIC_REPAIR);
     private static final List<Scenario> WITHOUT_REPAIRS =
             List.of(CALM, NETWORK, PROCESSES, POWER, VOTES, DISKS, LOSSES, CLOCKS, EVERYTHING, TABLES, MEMBERS);
     private static final List<Scenario> ALL = Stream.of(
                     WITHOUT_REPAIRS,
-                    List.of(REPAIR, ERRANDS, PAIR, STOPS, LEASES, WATCH),
+                    List.of(REPAIR, ERRANDS, PAIR, STOPS, LEASES, WATCH, INDEX),
                     List.of(SIBLINGS, SIBLINGS_PRUNING),
                     RACES,
                     List.of(ATOMIC_CLOCKS, CONTENTION))
@@ -157,6 +168,7 @@ record Scenario(
     private static final double ERRANDS_SHARE = 0.04;
     private static final double PAIR_SHARE = 0.08;
     private static final double STOPS_SHARE = 0.04;
+    private static final double INDEX_SHARE = 0.05;
     private static final double SIBLINGS_SHARE = 0.08;
     private static final double SIBLINGS_PRUNING_SHARE = 0.25;
     private static final double REPAIRS_SHARE = 0.1;
@@ -220,7 +232,7 @@ record Scenario(
         if (random.chance(SIBLINGS_SHARE)) {
             return random.chance(SIBLINGS_PRUNING_SHARE) ? SIBLINGS_PRUNING : SIBLINGS;
         }
-        return drawn;
+        return random.chance(INDEX_SHARE) ? INDEX : drawn;
     }
 
     private static Scenario drawCommon(RandomSource random) {

@@ -72,6 +72,7 @@ final class SeedRun {
     private boolean isDamageExplained;
     private @Nullable Callers callers;
     private @Nullable Nemesis nemesis;
+    private final @Nullable IndexCallers indexes;
     private @Nullable Watchers watchers;
     private @Nullable SiblingRun siblings;
 
@@ -90,12 +91,16 @@ final class SeedRun {
                 .configureEach(this::configure)
                 .seed(seed);
         cluster.loop().limitEvents(EVENTS_MAX);
+        indexes = scenario.equals(Scenario.INDEX) ? new IndexCallers(cluster, settings, drawn.split()) : null;
     }
 
     private KvConfig.Builder configure(int index, KvConfig.Builder builder) {
         if ((seed % 2 == 1 || scenario.equals(Scenario.LEASES)) && (seed % 8 != 7 || index > 0)) {
             // Half of the meshes have leases, and some of these one member without.
             builder.readLease(settings.operationTimeout().dividedBy(4));
+        }
+        if (scenario.equals(Scenario.INDEX)) {
+            builder.register(IndexHistory.Item.class);
         }
         if (crew != null) {
             return crew.applyTo(index, builder);
@@ -249,6 +254,7 @@ final class SeedRun {
         load.start();
         changes.start();
         repairs.start();
+        Optional.ofNullable(indexes).ifPresent(IndexCallers::start);
         if (hasErrands()) {
             Errands errands = new Errands(cluster, settings, avoided, faults.injected(), random.split());
             violations.addAll(errands.run(load.history()));
@@ -305,6 +311,9 @@ final class SeedRun {
 
     /** Reads all keys a last time, and stops the members. */
     private Evidence conclude(Callers load, Nemesis faults, AtomicCallers changes, List<String> keys) {
+        if (indexes != null) {
+            indexes.finish(faults.losses(), this::add);
+        }
         // Through changing majorities first, which a read at ALL would make equal.
         readAll(load, keys, ConsistencyLevel.QUORUM);
         readAll(load, keys, ConsistencyLevel.QUORUM);
