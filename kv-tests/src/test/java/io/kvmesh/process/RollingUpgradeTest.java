@@ -82,7 +82,9 @@ class RollingUpgradeTest {
                 assertThat(ask(0, "repair")).isEqualTo("true");
                 assertThat(ask(2, "repair")).isEqualTo("true");
                 assertThat(protocolsOf(0)).containsExactlyInAnyOrder(Hello.VERSION, Hello.VERSION, PREVIOUS_PROTOCOL);
-                assertThat(ask(0, "siblings")).contains(":" + ports.get(2) + " runs an older release");
+                for (String feature : List.of("siblings", "index", "watch")) {
+                    assertThat(ask(0, feature)).contains(":" + ports.get(2) + " runs an older release");
+                }
             }
             stop(step % 3);
             start(step % 3, step < 3 ? present : previous, step < 3);

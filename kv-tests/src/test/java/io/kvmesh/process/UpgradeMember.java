@@ -1,6 +1,7 @@
 package io.kvmesh.process;
 
 import io.kvmesh.KvStore;
+import io.kvmesh.api.Field;
 import io.kvmesh.api.KeyRange;
 import io.kvmesh.api.KvException.Outcome;
 import io.kvmesh.api.KvLock;
@@ -89,7 +90,7 @@ final class UpgradeMember {
                             }
                             case "repair" ->
                                 store.admin().startRepair("m").join().isComplete();
-                            case "siblings" -> createSiblingMap(store);
+                            case "siblings", "index", "watch" -> NewFeatures.use(line, store, map);
                             default -> store.httpAddress().orElseThrow();
                         });
             }
@@ -101,13 +102,20 @@ final class UpgradeMember {
         }
     }
 
-    /** Only with the present library. Returns the reason of a refusal. */
-    private static String createSiblingMap(KvStore store) {
-        try {
-            store.counterMap("visits", String.class);
-            return "created";
-        } catch (UnavailableException e) {
-            return String.valueOf(e.getMessage());
+    /** A class of its own, which the previous release never loads. */
+    private static final class NewFeatures {
+        /** Returns the reason of a refusal. */
+        static String use(String feature, KvStore store, KvMap<String, Long> map) {
+            try {
+                switch (feature) {
+                    case "siblings" -> store.counterMap("visits", String.class);
+                    case "index" -> map.index(Field.value());
+                    default -> map.watch(KeyRange.all(), event -> {}).close();
+                }
+                return "created";
+            } catch (UnavailableException e) {
+                return String.valueOf(e.getMessage());
+            }
         }
     }
 
