@@ -95,18 +95,17 @@ public final class IndexClient {
         }
 
         @Override
-        public synchronized void onReply(NodeId from, Reply reply) {
-            given.put(from, reply);
-            end(from, reply.page() != null);
+        public void onReply(NodeId from, Reply reply) {
+            end(from, reply.page() != null, () -> given.put(from, reply));
         }
 
         @Override
-        public synchronized void onFailure(NodeId from, String reason) {
-            failures.put(from, reason);
-            end(from, false);
+        public void onFailure(NodeId from, String reason) {
+            end(from, false, () -> failures.put(from, reason));
         }
 
-        private void end(NodeId from, boolean hasPage) {
+        private synchronized void end(NodeId from, boolean hasPage, Runnable note) {
+            note.run();
             awaited.remove(from);
             if (awaited.isEmpty() || (needsAllPages && !hasPage)) {
                 fire();

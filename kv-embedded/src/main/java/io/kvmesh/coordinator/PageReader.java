@@ -204,7 +204,8 @@ final class PageReader {
 
     private @Nullable Cell read(Key key) {
         if (map.hasSiblings()) {
-            return SiblingCoordinator.readDoubtful(context, map, key, level);
+            return SiblingRead.read(SiblingCall.of(context, map, key, SiblingLevel.strict(level)), List.of())
+                    .cell();
         }
         ReadOperation operation = new ReadOperation(context, map, key, level, deadlineFromNow());
         operation.start(true);

@@ -96,14 +96,8 @@ public final class SiblingCoordinator {
     }
 
     /** Starts a read that never blocks. A key without items is reported as a tombstone. */
-    public void readAsync(MapDescriptor map, Key key, SiblingLevel level, WatchReads.Listener listener) {
+    public void readAsync(MapDescriptor map, Key key, SiblingLevel level, CellListener listener) {
         SiblingRead.readAsync(SiblingCall.of(context, map, key, level), listener);
-    }
-
-    /** For a scan that finds different versions of a key. */
-    static @Nullable Cell readDoubtful(CoordinatorContext context, MapDescriptor map, Key key, ConsistencyLevel level) {
-        return SiblingRead.read(SiblingCall.of(context, map, key, SiblingLevel.strict(level)), List.of())
-                .cell();
     }
 
     /** As {@link #read}, for a write that goes on without it; null also if no replica answers soon. */

@@ -105,7 +105,7 @@ final class SiblingRead extends SiblingRound {
     }
 
     /** Makes one round. A watch reads the key again after a failure. */
-    static void readAsync(SiblingCall call, WatchReads.Listener listener) {
+    static void readAsync(SiblingCall call, CellListener listener) {
         SiblingRead round = new SiblingRead(call, call.context().view().get(), List.of(), DiskAccess.FORBIDDEN);
         round.listen(() -> round.tell(listener));
         try {
@@ -115,7 +115,7 @@ final class SiblingRead extends SiblingRound {
         }
     }
 
-    private void tell(WatchReads.Listener listener) {
+    private void tell(CellListener listener) {
         Cell cell;
         try {
             cell = finish(Objects.requireNonNull(resultNow())).cell();
@@ -147,11 +147,7 @@ final class SiblingRead extends SiblingRound {
         if (isDone()) {
             return;
         }
-        List<NodeId> first;
-        synchronized (tally) {
-            first = new ArrayList<>(tally.completing(unasked));
-            unasked.removeAll(first);
-        }
+        List<NodeId> first = locked(() -> takeUnasked(new ArrayList<>(tally.completing(unasked))));
         ask(first);
         if (first.isEmpty()) {
             askRest();
@@ -162,19 +158,16 @@ final class SiblingRead extends SiblingRound {
     }
 
     private void askRest() {
-        List<NodeId> rest;
-        synchronized (tally) {
-            rest = unasked.stream().filter(tally::isUseful).toList();
-            unasked.removeAll(rest);
-        }
-        ask(rest);
+        ask(locked(() -> takeUnasked(unasked.stream().filter(tally::isUseful).toList())));
+    }
+
+    private List<NodeId> takeUnasked(List<NodeId> replicas) {
+        unasked.removeAll(replicas);
+        return replicas;
     }
 
     private void ask(List<NodeId> replicas) {
-        boolean hasCell;
-        synchronized (tally) {
-            hasCell = joined != null;
-        }
+        boolean hasCell = locked(() -> joined != null);
         call.ask(replicas, view.epoch(), hasCell ? Verb.REPLICA_READ_VERSION : Verb.REPLICA_READ, 0, out -> {}, this);
     }
 
@@ -196,10 +189,10 @@ final class SiblingRead extends SiblingRound {
     public void onNotAdmitted(RingFence.Verdict verdict) {
         if (verdict == RingFence.Verdict.REBUILDING && call.level().isLenient() && isAwaited) {
             Cell own = context.engine().read(call.map().id(), call.key());
-            synchronized (tally) {
+            count(counted -> {
                 unconfirmed = own;
-                tally.onFallback();
-            }
+                counted.onFallback();
+            });
         }
         super.onNotAdmitted(verdict);
     }
@@ -215,10 +208,7 @@ final class SiblingRead extends SiblingRound {
     }
 
     private void onVersion(NodeId from, Version version) {
-        boolean isKnown;
-        synchronized (tally) {
-            isKnown = versions.containsValue(version) || version.equals(Version.of(joined));
-        }
+        boolean isKnown = locked(() -> versions.containsValue(version) || version.equals(Version.of(joined)));
         if (isKnown) {
             onSuccess(from, version, null);
         } else if (!isDone()) {
@@ -254,22 +244,21 @@ final class SiblingRead extends SiblingRound {
         if (verdict == Verdict.FAILED) {
             throw failure();
         }
-        Cell result;
-        List<NodeId> answered;
         List<NodeId> differing = new ArrayList<>(0);
-        synchronized (tally) {
-            result = versions.isEmpty() ? unconfirmed : joined;
-            answered = List.copyOf(versions.keySet());
+        Found found = locked(() -> {
+            Cell cell = versions.isEmpty() ? unconfirmed : joined;
             versions.forEach((replica, version) -> {
-                if (result != null && needsRepair(version, result)) {
+                if (cell != null && needsRepair(version, cell)) {
                     differing.add(replica);
                 }
             });
-        }
+            return new Found(cell, List.copyOf(versions.keySet()));
+        });
+        Cell result = found.cell();
         if (result != null && !differing.isEmpty()) {
             repair(differing, result);
         }
-        return new Found(result, answered);
+        return found;
     }
 
     /** A replica without a cell needs no removal, which it may have forgotten already. */

@@ -12,6 +12,7 @@ import io.kvmesh.replica.RingFence;
 import java.util.List;
 import java.util.Objects;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -49,19 +50,23 @@ abstract class SiblingRound extends Operation<Verdict> implements FailureLog.Ask
 
     /** Changes the tally, and ends the round if that decides it. */
     final void count(Consumer<SiblingTally> event) {
-        Verdict verdict;
-        synchronized (tally) {
+        Verdict verdict = locked(() -> {
             event.accept(tally);
-            verdict = tally.verdict();
-        }
+            return tally.verdict();
+        });
         if (verdict != Verdict.WAIT) {
             succeed(verdict);
         }
     }
 
     final List<NodeId> awaited() {
+        return locked(tally::awaited);
+    }
+
+    /** Runs a step under the lock of the round. The step must not send, block or complete the round. */
+    final <T> T locked(Supplier<T> step) {
         synchronized (tally) {
-            return tally.awaited();
+            return step.get();
         }
     }
 

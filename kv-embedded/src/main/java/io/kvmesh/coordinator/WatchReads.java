@@ -3,7 +3,6 @@ package io.kvmesh.coordinator;
 import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.KvException;
 import io.kvmesh.membership.ClusterView;
-import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
@@ -26,14 +25,6 @@ public final class WatchReads {
         this.level = level;
     }
 
-    /** Gets the result of one read, on any thread, and must not block. */
-    public interface Listener {
-        /** Gets the newest cell, which may be a tombstone or expired; null if the key has none. */
-        void onRead(@Nullable Cell cell);
-
-        void onFailure(KvException reason);
-    }
-
     /** By partition, the replicas that a read asks under a view. */
     public IntFunction<Quorum> quorums(ClusterView present) {
         ClusterView view = isCertain ? present.certain() : present;
@@ -45,7 +36,7 @@ public final class WatchReads {
      *
      * @param preferred the replica that is asked first, if it is alive and counts for the level
      */
-    public void read(Key key, @Nullable NodeId preferred, Listener listener) {
+    public void read(Key key, @Nullable NodeId preferred, CellListener listener) {
         long deadlineNanos = context.clock().monotonicNanos() + context.operationTimeoutNanos();
         ReadOperation read = new ReadOperation(context, map, key, level, deadlineNanos);
         read.returnDeadCells(preferred);

@@ -4,6 +4,7 @@ import io.kvmesh.api.KvException;
 import io.kvmesh.api.KvWatch;
 import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.api.UnavailableException;
+import io.kvmesh.coordinator.CellListener;
 import io.kvmesh.coordinator.WatchReads;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.Cell;
@@ -427,7 +428,7 @@ public final class WatchDriver implements KvWatch {
         }
     }
 
-    private final class ReadListener implements WatchReads.Listener {
+    private final class ReadListener implements CellListener {
         private final PendingKeys.Read read;
 
         ReadListener(PendingKeys.Read read) {

@@ -2,7 +2,7 @@ package io.kvmesh.watch;
 
 import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.WatchOptions;
-import io.kvmesh.coordinator.WatchReads;
+import io.kvmesh.coordinator.CellListener;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.MapDescriptor;
 import org.jspecify.annotations.Nullable;
@@ -33,7 +33,7 @@ public record WatchSpec(
     @FunctionalInterface
     public interface Reader {
         /** Starts a read, and neither blocks nor throws. A key without a value is reported as a tombstone. */
-        void read(Key key, WatchReads.Listener listener);
+        void read(Key key, CellListener listener);
     }
 
     /** Whether the cell with the greater version is the later state of a key. */
