@@ -36,8 +36,11 @@ abstract class Driver extends EventLock implements Machine.Effects, ReplicaClien
     /** The random pause after a preemption is counted in rounds, each of at least this time. */
     private static final long ROUND_NANOS_MIN = TimeUnit.MICROSECONDS.toNanos(250);
 
-    /** The bound of that pause doubles up to so many rounds, and stays below a quarter of the operation timeout. */
+    /** The bound of that pause doubles up to so many rounds. */
     private static final int PAUSE_ROUNDS_MAX = 16;
+
+    /** At least so many such pauses fit into the time that a call has left. */
+    private static final int PAUSES_PER_TIME_LEFT = 8;
 
     final CoordinatorContext context;
     final MapDescriptor map;
@@ -209,7 +212,9 @@ abstract class Driver extends EventLock implements Machine.Effects, ReplicaClien
         }
         long rounds = Math.min(PAUSE_ROUNDS_MAX, 1L << Math.min(preemptions - 1, 10));
         long boundNanos = rounds * Math.max(ROUND_NANOS_MIN, nowNanos - retriedNanos);
-        long pauseNanos = context.random().nextLong(1 + Math.min(boundNanos, context.operationTimeoutNanos() / 4));
+        // An older call pauses less than its rivals, and keeps time for several more rounds.
+        long shareNanos = Math.max(ROUND_NANOS_MIN, (deadlineNanos - nowNanos) / PAUSES_PER_TIME_LEFT);
+        long pauseNanos = context.random().nextLong(1 + Math.min(boundNanos, shareNanos));
         retriedNanos = nowNanos + pauseNanos;
         later(() -> context.scheduler().schedule(Lane.READ, pauseNanos, begin));
     }
