@@ -59,6 +59,7 @@ final class IndexCallers {
     private final IndexHistory history = new IndexHistory();
     private final List<Caller> callers = new ArrayList<>();
     private int serial;
+    private int callCount;
     private boolean stopped;
 
     /** @param term see {@link IndexHistory.Query} */
@@ -84,6 +85,7 @@ final class IndexCallers {
             thread = member.run("indexes", () -> {
                 for (int i = 0; i < CALLS_PER_MEMBER && !stopped && member.isOpen(); i++) {
                     try {
+                        callCount++;
                         call(map(member));
                     } catch (KvException e) {
                         abandon();
@@ -179,6 +181,10 @@ final class IndexCallers {
         this.cluster = cluster;
         this.faultTime = settings.faultTime();
         this.random = random;
+    }
+
+    int callCount() {
+        return callCount;
     }
 
     /** Mostly three replicas at QUORUM, with memtables so small that the map has tables. */

@@ -224,7 +224,8 @@ final class SeedRun {
                 cluster.loop().nowNanos(),
                 nemesis == null ? 0 : nemesis.applied(),
                 (callers == null ? 0 : callers.history().operations().size())
-                        + (siblings == null ? 0 : siblings.callCount()),
+                        + (siblings == null ? 0 : siblings.callCount())
+                        + (indexes == null ? 0 : indexes.callCount()),
                 cluster.traceHash(),
                 cluster.loop().timeline());
     }
