@@ -296,11 +296,13 @@ class ConnectionsTest {
             List<Socket> slow = new ArrayList<>(List.of(send("GET /slow HTTP/1.1\n\n")));
             begun.await();
             slow.add(send("GET /slow HTTP/1.1\n\n"));
-            slow.add(send("GET /slow HTTP/1.1\n\n"));
+            Socket idle = send("");
+            slow.add(idle);
 
             assertThat(http.raw("GET /health/live HTTP/1.1\n\n")).startsWith("HTTP/1.1 200");
             assertThat(http.raw("HEAD /health/ready HTTP/1.0\n\n")).startsWith("HTTP/1.1 200");
             goOn.complete(true);
+            idle.getOutputStream().write("GET /slow HTTP/1.1\r\n\r\n".getBytes(StandardCharsets.UTF_8));
             for (Socket socket : slow) {
                 assertThat(socket.getInputStream().read()).isEqualTo('H');
             }
