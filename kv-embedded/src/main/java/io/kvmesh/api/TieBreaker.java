@@ -1,0 +1,79 @@
+package io.kvmesh.api;
+
+import java.io.IOException;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+
+/**
+ * Gives a ring of two members its third vote, through one row for each cluster in a store outside of the mesh.
+ *
+ * <p>An implementation needs a store with a linearizable, durable compare-and-set, such as a SQL database, etcd or S3.
+ * It must read from the primary, and must not report a write that a failover of the store could lose. The value of a
+ * row is opaque. Its size is about 2 kB for each member of the ring.
+ *
+ * <p>Members call these methods on background threads, never within a call of a map. A method may block. Several
+ * threads and processes call the methods at the same time.
+ */
+public interface TieBreaker {
+    /** The version that {@link #compareAndSet} expects if the cluster has no row. No row has this version. */
+    long NO_ROW = 0;
+
+    /**
+     * Returns the row of a cluster, or nothing if it has none.
+     *
+     * @throws IOException if the store cannot tell
+     */
+    Optional<Row> read(String cluster) throws IOException;
+
+    /**
+     * Atomically replaces the row of a cluster if it has the expected version, or inserts it if {@link #NO_ROW} is
+     * expected and there is none.
+     *
+     * @return true if the new row is stored durably; false if the expectation did not hold and nothing was changed
+     * @throws IOException if the outcome is unknown; the row may be replaced all the same, also later
+     */
+    boolean compareAndSet(String cluster, long expectedVersion, Row next) throws IOException;
+
+    /**
+     * Records that a member of a cluster runs at an address. Each member repeats the call every 10 s. By default it
+     * does nothing, and members find each other by their seeds only.
+     *
+     * @param address {@code host:port}, as in a seed
+     */
+    default void announce(String cluster, String address) throws IOException {}
+
+    /** Returns the addresses that were announced for a cluster in about the last minute. By default there are none. */
+    default List<String> addresses(String cluster) throws IOException {
+        return List.of();
+    }
+
+    /** A value with its version. Immutable. */
+    final class Row {
+        private final long version;
+        private final byte[] value;
+
+        /**
+         * Creates a row.
+         *
+         * @param version any number but {@link #NO_ROW}. Members draw versions at random, so that a row which was
+         *     deleted and inserted again does not repeat one. Versions are compared for equality only
+         */
+        public Row(long version, byte[] value) {
+            if (version == NO_ROW) {
+                throw new IllegalArgumentException("version " + NO_ROW + " stands for a missing row");
+            }
+            this.version = version;
+            this.value = Objects.requireNonNull(value, "value").clone();
+        }
+
+        public long version() {
+            return version;
+        }
+
+        /** Returns a copy of the value. */
+        public byte[] value() {
+            return value.clone();
+        }
+    }
+}
