@@ -175,7 +175,7 @@ final class Founding {
     }
 
     private RingState forming(Place place) {
-        long lineage = seams.random().nextLong() >>> 1 | 1;
+        long lineage = RingState.newLineage(seams.random().nextLong());
         return RingState.forming(
                 lineage,
                 foundedMicros(),

@@ -153,6 +153,20 @@ public final class RingState {
                 List.of(new Seat(founder, Standing.MEMBER)));
     }
 
+    /** Turns a random number into the lineage of a new ring, which is positive and even: see {@link #isLegacy}. */
+    public static long newLineage(long random) {
+        return ((random >>> 1) & ~1L) | 2;
+    }
+
+    /**
+     * Whether a release of wire protocol 5 or earlier founded this ring. Such a ring keeps the defaults of that
+     * release. Those releases drew odd lineages, and they copy a lineage into each state that they propose, whereas
+     * they would drop a flag that they do not know.
+     */
+    public boolean isLegacy() {
+        return (epoch.lineage() & 1) != 0;
+    }
+
     public RingEpoch epoch() {
         return epoch;
     }
