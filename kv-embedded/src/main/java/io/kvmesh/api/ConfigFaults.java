@@ -200,8 +200,8 @@ final class ConfigFaults {
 
     private void checkTimes(KvSettings<?> settings) {
         between("syncInterval", settings.syncInterval, Duration.ofMillis(1), Duration.ofMinutes(1));
-        between("gcGrace", settings.gcGrace, Duration.ofSeconds(1), Duration.ofDays(3_650));
-        between("hintWindow", settings.hintWindow, Duration.ZERO, Duration.ofDays(30));
+        settings.gcGrace.ifPresent(span -> between("gcGrace", span, Duration.ofSeconds(1), Duration.ofDays(3_650)));
+        settings.hintWindow.ifPresent(span -> between("hintWindow", span, Duration.ZERO, Duration.ofDays(30)));
         if (!settings.removeAfter.isZero()) {
             between("removeAfter", settings.removeAfter, Duration.ofMinutes(1), Duration.ofDays(3_650));
         }

@@ -2,6 +2,7 @@ package io.kvmesh.api;
 
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Collection;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
@@ -9,6 +10,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.function.Supplier;
 import javax.net.ssl.SSLContext;
 
 /** The checked configuration of a store: plain data. Immutable. */
@@ -39,6 +41,9 @@ public final class KvConfig {
     static final int RECORD_OVERHEAD_BYTES = 128;
 
     private final Path directory;
+    private final boolean temporary;
+    private final boolean ephemeral;
+    private final boolean dataless;
     private final String cluster;
     private final Optional<String> bindHost;
     private final int bindPort;
@@ -50,6 +55,7 @@ public final class KvConfig {
     private final boolean metrics;
     private final AlertLimits alertLimits;
     private final List<String> seeds;
+    private final List<Supplier<? extends Collection<String>>> seedSuppliers;
     private final int expectMembers;
     private final int replicationFactor;
     private final SortedMap<String, Integer> replication;
@@ -75,6 +81,7 @@ public final class KvConfig {
     private final boolean sloppyQuorum;
     private final Duration removeAfter;
     private final Optional<Duration> goOnAloneAfter;
+    private final Optional<TieBreaker> tieBreaker;
     private final Optional<String> replaces;
     private final Duration repairInterval;
     private final long streamBytesPerSecond;
@@ -92,6 +99,9 @@ public final class KvConfig {
 
     KvConfig(KvSettings<?> settings) {
         directory = Objects.requireNonNull(settings.directory, "directory");
+        temporary = settings.temporary;
+        ephemeral = settings.ephemeral;
+        dataless = settings.dataless;
         cluster = settings.cluster;
         bindHost = Optional.ofNullable(settings.bindHost);
         bindPort = settings.bindPort;
@@ -109,6 +119,7 @@ public final class KvConfig {
         metrics = settings.metrics || http.isPresent();
         alertLimits = settings.alertLimits;
         seeds = List.copyOf(settings.seeds);
+        seedSuppliers = List.copyOf(settings.seedSuppliers);
         expectMembers = settings.expectMembers;
         replicationFactor = settings.replicationFactor;
         replication = Collections.unmodifiableSortedMap(new TreeMap<>(settings.replication));
@@ -129,11 +140,12 @@ public final class KvConfig {
         keyBytesMax = settings.keyBytesMax;
         valueBytesMax = settings.valueBytesMax;
         memtableBytes = settings.memtableBytes;
-        gcGrace = settings.gcGrace;
-        hintWindow = settings.hintWindow;
+        gcGrace = settings.gcGrace.orElse(ephemeral ? Duration.ofHours(1) : Duration.ofDays(10));
+        hintWindow = settings.hintWindow.orElse(ephemeral ? Duration.ofMinutes(10) : Duration.ofHours(3));
         sloppyQuorum = settings.sloppyQuorum;
         removeAfter = settings.removeAfter;
         goOnAloneAfter = settings.goOnAloneAfter;
+        tieBreaker = Optional.ofNullable(settings.tieBreaker);
         replaces = Optional.ofNullable(settings.replaces);
         repairInterval = settings.repairInterval;
         streamBytesPerSecond = settings.streamBytesPerSecond;
@@ -175,6 +187,21 @@ public final class KvConfig {
 
     public Path directory() {
         return directory;
+    }
+
+    /** See {@link KvSettings#ephemeral}. */
+    public boolean ephemeral() {
+        return ephemeral;
+    }
+
+    /** See {@link KvSettings#dataless}. */
+    public boolean dataless() {
+        return dataless;
+    }
+
+    /** Whether {@code close} takes this member out of the ring, because its directory will not be opened again. */
+    public boolean leavesOnClose() {
+        return (ephemeral || temporary) && !dataless;
     }
 
     public String cluster() {
@@ -226,6 +253,11 @@ public final class KvConfig {
 
     public List<String> seeds() {
         return seeds;
+    }
+
+    /** The sources of further seeds. */
+    public List<Supplier<? extends Collection<String>>> seedSuppliers() {
+        return seedSuppliers;
     }
 
     /** As set, or 0 for the default that depends on the seeds. */
@@ -334,6 +366,11 @@ public final class KvConfig {
     /** As set, zero for never; empty if it follows from the ring. */
     public Optional<Duration> goOnAloneAfter() {
         return goOnAloneAfter;
+    }
+
+    /** See {@link KvSettings#tieBreaker(TieBreaker)}. */
+    public Optional<TieBreaker> tieBreaker() {
+        return tieBreaker;
     }
 
     /** The identity of the member whose place a new one takes; empty for a place of its own. */

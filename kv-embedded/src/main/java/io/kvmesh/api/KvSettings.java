@@ -3,6 +3,7 @@ package io.kvmesh.api;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
@@ -11,6 +12,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 import javax.net.ssl.SSLContext;
 import org.jspecify.annotations.Nullable;
@@ -25,6 +27,9 @@ public abstract class KvSettings<B extends KvSettings<B>> {
     @Nullable
     Path directory;
 
+    boolean temporary;
+    boolean ephemeral;
+    boolean dataless;
     String cluster = "";
 
     @Nullable
@@ -56,6 +61,7 @@ public abstract class KvSettings<B extends KvSettings<B>> {
     AlertLimits alertLimits = AlertLimits.DEFAULT;
 
     final List<String> seeds = new ArrayList<>();
+    final List<Supplier<? extends Collection<String>>> seedSuppliers = new ArrayList<>();
     int expectMembers;
     int replicationFactor = 3;
     final SortedMap<String, Integer> replication = new TreeMap<>();
@@ -79,11 +85,14 @@ public abstract class KvSettings<B extends KvSettings<B>> {
     int keyBytesMax = 64 * 1024;
     int valueBytesMax = 1024 * 1024;
     long memtableBytes = HeapShare.atMost(64L << 20, 8);
-    Duration gcGrace = Duration.ofDays(10);
-    Duration hintWindow = Duration.ofHours(3);
+    Optional<Duration> gcGrace = Optional.empty();
+    Optional<Duration> hintWindow = Optional.empty();
     boolean sloppyQuorum;
     Duration removeAfter = Duration.ofHours(3);
     Optional<Duration> goOnAloneAfter = Optional.empty();
+
+    @Nullable
+    TieBreaker tieBreaker;
 
     @Nullable
     String replaces;
@@ -109,6 +118,21 @@ public abstract class KvSettings<B extends KvSettings<B>> {
     /** The directory that holds all data of this member. Required. Created if it is missing. */
     public B directory(Path value) {
         directory = Objects.requireNonNull(value, "directory");
+        return self();
+    }
+
+    /**
+     * Declares that the directory of this member is lost when its process ends, as in a pod without a volume.
+     * {@link #gcGrace} then defaults to one hour, and {@link #hintWindow} to ten minutes.
+     */
+    public B ephemeral() {
+        ephemeral = true;
+        return self();
+    }
+
+    /** Makes this member a client of the ring: it calls and watches, but stores no keys and has no vote. */
+    public B dataless() {
+        dataless = true;
         return self();
     }
 
@@ -247,6 +271,12 @@ public abstract class KvSettings<B extends KvSettings<B>> {
         for (String hostAndPort : hostsAndPorts) {
             seeds.add(Objects.requireNonNull(hostAndPort, "seed").strip());
         }
+        return self();
+    }
+
+    /** Adds a source of further seeds, such as a service registry. It returns addresses as {@code host:port}. */
+    public B seeds(Supplier<? extends Collection<String>> supplier) {
+        seedSuppliers.add(Objects.requireNonNull(supplier, "supplier"));
         return self();
     }
 
@@ -397,7 +427,7 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * @param value from one second to 3,650 days; 10 days by default
      */
     public B gcGrace(Duration value) {
-        gcGrace = value;
+        gcGrace = Optional.of(value);
         return self();
     }
 
@@ -409,7 +439,7 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * @param value up to 30 days, 3 hours by default; zero for no hints
      */
     public B hintWindow(Duration value) {
-        hintWindow = Objects.requireNonNull(value, "hintWindow");
+        hintWindow = Optional.of(Objects.requireNonNull(value, "hintWindow"));
         return self();
     }
 
@@ -451,6 +481,15 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      */
     public B goOnAloneAfter(Duration value) {
         goOnAloneAfter = Optional.of(Objects.requireNonNull(value, "goOnAloneAfter"));
+        return self();
+    }
+
+    /**
+     * Gives a ring of two members its third vote, see {@link TieBreaker}. All members of the ring must use the same
+     * store. Members also find each other through it, so that {@link #seeds} may be left out.
+     */
+    public B tieBreaker(TieBreaker value) {
+        tieBreaker = Objects.requireNonNull(value, "tieBreaker");
         return self();
     }
 
