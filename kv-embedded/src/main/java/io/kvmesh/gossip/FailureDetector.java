@@ -23,6 +23,8 @@ import org.jspecify.annotations.Nullable;
  *       well agrees, others ignore it, and the suspect, if it lives, answers with a later one. So a death is known
  *       everywhere as soon as one member is sure.
  *   <li>A member that stays SUSPECT for long enough is DEAD.
+ *   <li>{@linkplain #crashReported Evidence of a crash} shortens the wait: other members ping the member for three
+ *       ticks, and without an answer it is SUSPECT. A proxy can fake the evidence, so any sign of life withdraws it.
  * </ol>
  */
 final class FailureDetector {
@@ -37,6 +39,11 @@ final class FailureDetector {
     private static final int SUSPICION_REPEATS = 3;
     /** Pings sent in one tick, or an eighth of the members if that is more. The longest silent ones come first. */
     private static final int PROBES_PER_TICK_MAX = 16;
+
+    /** Ticks from the evidence of a crash to the suspicion, in which other members may still reach the member. */
+    private static final int CRASH_CHECK_TICKS = 3;
+    /** For so many intervals after a crash, gossip may still bring heartbeats that the member sent before it. */
+    private static final int STALE_HEARTBEAT_INTERVALS = 3;
 
     private final GossipConfig config;
     private final SortedMap<NodeId, Contact> contacts = new TreeMap<>();
@@ -70,7 +77,17 @@ final class FailureDetector {
     /** Whether a member is ALIVE and its heartbeat is not overdue. */
     boolean isWell(NodeId node, long nowNanos) {
         Contact contact = contacts.get(node);
-        return contact != null && contact.state == MemberState.ALIVE && !isDoubtful(contact, nowNanos);
+        return contact != null
+                && contact.state == MemberState.ALIVE
+                && contact.crash == null
+                && !isDoubtful(contact, nowNanos);
+    }
+
+    /** For how long evidence of a crash has stood; negative if there is none, or it is still being checked. */
+    long crashedNanos(NodeId node, long nowNanos) {
+        Contact contact = contacts.get(node);
+        CrashEvidence crash = contact == null ? null : contact.crash;
+        return crash == null || crash.ticksLeft > 0 ? -1 : nowNanos - crash.sinceNanos;
     }
 
     MemberState state(NodeId node) {
@@ -107,6 +124,11 @@ final class FailureDetector {
         }
         contact.heardVersion = heartbeat;
         contact.arrivals.heard(nowNanos);
+        CrashEvidence crash = contact.crash;
+        if (crash != null && nowNanos - crash.sinceNanos < STALE_HEARTBEAT_INTERVALS * config.gossipIntervalNanos()) {
+            return false;
+        }
+        contact.crash = null;
         contact.probesUnanswered = 0;
         contact.accused = false;
         return change(contact, MemberState.ALIVE, wallMicros, nowNanos);
@@ -123,9 +145,37 @@ final class FailureDetector {
             return false;
         }
         contact.arrivals.heard(nowNanos);
+        contact.crash = null;
         contact.probesUnanswered = 0;
         contact.accused = false;
         return change(contact, MemberState.ALIVE, wallMicros, nowNanos);
+    }
+
+    /**
+     * Takes note that the member's connection was closed and that its process no longer listens at its address.
+     *
+     * @return whether this begins a check; not if one has begun before, or the member said goodbye
+     */
+    boolean crashReported(PeerId peer, long nowNanos) {
+        Contact contact = contacts.get(peer.node());
+        if (contact == null
+                || !contact.peer.equals(peer)
+                || contact.heardVersion == Contact.DEPARTED
+                || contact.crash != null) {
+            return false;
+        }
+        contact.crash = new CrashEvidence(nowNanos);
+        return true;
+    }
+
+    /**
+     * Withdraws the evidence of a crash, since the member has sent a message itself or has answered a ping.
+     *
+     * @return whether the member's state changed
+     */
+    boolean crashRefuted(PeerId peer, long wallMicros, long nowNanos) {
+        Contact contact = contacts.get(peer.node());
+        return contact != null && contact.crash != null && met(peer, wallMicros, nowNanos);
     }
 
     /**
@@ -161,6 +211,7 @@ final class FailureDetector {
             return false;
         }
         contact.heardVersion = Contact.DEPARTED;
+        contact.crash = null;
         return contact.state == MemberState.ALIVE && change(contact, MemberState.SUSPECT, wallMicros, nowNanos);
     }
 
@@ -191,9 +242,14 @@ final class FailureDetector {
     }
 
     private @Nullable Verdict judge(Contact contact, long wallMicros, long nowNanos) {
-        if (contact.state == MemberState.ALIVE
-                && contact.probesUnanswered >= PROBES_BEFORE_SUSPICION
-                && contact.arrivals.phi(nowNanos) >= config.suspicionThreshold()) {
+        CrashEvidence crash = contact.crash;
+        if (crash != null && crash.ticksLeft > 0) {
+            crash.ticksLeft--;
+            if (crash.ticksLeft > 0) {
+                return Verdict.PROBE_THROUGH_OTHERS;
+            }
+        }
+        if (contact.state == MemberState.ALIVE && (crash != null || isSilentTooLong(contact, nowNanos))) {
             change(contact, MemberState.SUSPECT, wallMicros, nowNanos);
             contact.suspicionRepeats = SUSPICION_REPEATS;
             return Verdict.SUSPECTED;
@@ -207,6 +263,11 @@ final class FailureDetector {
             return Verdict.STILL_SUSPECTED;
         }
         return null;
+    }
+
+    private boolean isSilentTooLong(Contact contact, long nowNanos) {
+        return contact.probesUnanswered >= PROBES_BEFORE_SUSPICION
+                && contact.arrivals.phi(nowNanos) >= config.suspicionThreshold();
     }
 
     private static boolean isDoubtful(Contact contact, long nowNanos) {
@@ -224,7 +285,7 @@ final class FailureDetector {
     private static Verdict probe(Contact contact, long nowNanos) {
         contact.probedNanos = nowNanos;
         contact.probesUnanswered++;
-        return contact.arrivals.silence(nowNanos) >= INDIRECT_PROBES_AFTER_INTERVALS
+        return contact.crash != null || contact.arrivals.silence(nowNanos) >= INDIRECT_PROBES_AFTER_INTERVALS
                 ? Verdict.PROBE_THROUGH_OTHERS
                 : Verdict.PROBE;
     }
@@ -237,6 +298,16 @@ final class FailureDetector {
         contact.stateSinceMicros = wallMicros;
         contact.stateSinceNanos = nowNanos;
         return true;
+    }
+
+    /** The check is counted in ticks, so that a pause of this member does not use it up. */
+    private static final class CrashEvidence {
+        final long sinceNanos;
+        int ticksLeft = CRASH_CHECK_TICKS;
+
+        CrashEvidence(long sinceNanos) {
+            this.sinceNanos = sinceNanos;
+        }
     }
 
     /** What the failure detector knows of one run of one other member. Confined to the control lane. */
@@ -260,6 +331,9 @@ final class FailureDetector {
         boolean accused;
         /** How often the suspicion is still to be repeated to others. */
         int suspicionRepeats;
+        /** Null unless there is evidence of a crash that no sign of life has followed. */
+        @Nullable
+        CrashEvidence crash;
 
         Contact(PeerId peer, ArrivalWindow arrivals, MemberState state, long wallMicros, long nowNanos) {
             this.peer = peer;

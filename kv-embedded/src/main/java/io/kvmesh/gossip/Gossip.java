@@ -114,7 +114,15 @@ public final class Gossip {
         gossiper.greet(peer);
     }
 
+    /** The connection to a peer was closed, and its process no longer listens at its address. */
+    public void onCrashEvidence(PeerId peer) {
+        if (roster.crashReported(peer)) {
+            prober.probeThroughOthers(peer.node());
+        }
+    }
+
     public void onMessage(PeerId from, GossipMessage message) {
+        roster.crashRefuted(from);
         if (message instanceof Digest digest) {
             gossiper.onDigest(from, digest);
         } else if (message instanceof Delta delta) {

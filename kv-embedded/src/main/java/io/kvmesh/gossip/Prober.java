@@ -89,6 +89,7 @@ final class Prober {
 
     private void onAck(PeerId from, Probe ack) {
         roster.heard(ack.subject(), ack.version());
+        roster.crashRefuted(ack.subject());
         // Passed on only when it comes from the subject itself, so that it travels two steps at most.
         if (!ack.origin().equals(self().node()) && from.equals(ack.subject())) {
             send(ack.origin(), ack);

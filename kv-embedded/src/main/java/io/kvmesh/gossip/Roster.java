@@ -94,6 +94,20 @@ public final class Roster {
         return contact == null || contact.state != MemberState.DEAD ? -1 : nowNanos() - contact.stateSinceNanos;
     }
 
+    /**
+     * Whether a member's process seems to have ended without a goodbye: its connection was closed, its address refuses
+     * new ones or has another member, and no third member reaches it. Such a member is not ALIVE. A proxy can fake
+     * this, so it may only speed up what a timeout would do anyway. It is false again once the member is heard.
+     */
+    public boolean hasCrashed(NodeId node) {
+        return crashedNanos(node) >= 0;
+    }
+
+    /** For how long the evidence behind {@link #hasCrashed} has stood; negative if that is false. */
+    public long crashedNanos(NodeId node) {
+        return detector.crashedNanos(node, nowNanos());
+    }
+
     public MemberState state(NodeId node) {
         return detector.state(node);
     }
@@ -181,6 +195,17 @@ public final class Roster {
 
     void heard(PeerId peer, long heartbeat) {
         if (detector.heard(peer, heartbeat, wallMicros(), nowNanos())) {
+            report(peer.node());
+        }
+    }
+
+    /** Returns whether the evidence is new, so that other members are to be asked. */
+    boolean crashReported(PeerId peer) {
+        return detector.crashReported(peer, nowNanos());
+    }
+
+    void crashRefuted(PeerId peer) {
+        if (detector.crashRefuted(peer, wallMicros(), nowNanos())) {
             report(peer.node());
         }
     }
@@ -329,7 +354,12 @@ public final class Roster {
         PeerAddress address = state == null ? null : state.address();
         switch (detector.state(node)) {
             case ALIVE -> LOG.info("Member {} at {} is alive", node, address);
-            case SUSPECT -> LOG.info("Member {} at {} is suspected: operations avoid it", node, address);
+            case SUSPECT ->
+                LOG.info(
+                        "Member {} at {} is suspected{}: operations avoid it",
+                        node,
+                        address,
+                        hasCrashed(node) ? ", since its process no longer listens there" : "");
             case DEAD -> LOG.info("Member {} at {} is dead; it keeps its place in the ring", node, address);
         }
     }
