@@ -24,7 +24,9 @@ public enum Lane {
     JOB(16, 256),
 
     /** Runs the listeners of watches, which may block. A task that finds no idle thread gets a new one at once. */
-    LISTENER(256, 8_192);
+    LISTENER(256, 8_192),
+    /** Calls systems outside of the mesh, such as a tie-breaker. A call may hang, so a close does not wait for it. */
+    EXTERNAL(8, 16);
 
     /** So many callbacks may wait for something at once. */
     static final int CALLBACKS_WAITING_MAX = 256;

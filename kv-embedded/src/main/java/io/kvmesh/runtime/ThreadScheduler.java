@@ -55,7 +55,7 @@ public final class ThreadScheduler implements Scheduler {
                             threads,
                             isOfUser ? Lane.CALLBACKS_WAITING_MAX : threads,
                             lane.tasksMax(),
-                            isOfUser || lane == Lane.JOB ? IDLE_MILLIS_MAX : 0,
+                            isOfUser || lane == Lane.JOB || lane == Lane.EXTERNAL ? IDLE_MILLIS_MAX : 0,
                             isOfUser));
         }
         delayed = new DelayedTasks(prefix + "timer", this::offer);
@@ -130,6 +130,8 @@ public final class ThreadScheduler implements Scheduler {
         // After the lanes: from now on that of callbacks takes all that is left for it, however full it is.
         delayed.shutDown();
         List<Thread> running = threads();
+        // These are not interrupted either: an embedded database closes its files when a caller is interrupted.
+        running.removeAll(workers(Lane.EXTERNAL).threads());
         // Two lane threads that close at once must not wait for each other: only the first of them waits.
         if (first || !running.contains(Thread.currentThread())) {
             joinAll(running);

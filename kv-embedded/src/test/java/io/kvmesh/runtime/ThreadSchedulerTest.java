@@ -54,6 +54,19 @@ class ThreadSchedulerTest {
     }
 
     @Test
+    void closeDoesNotWaitForACallOfAnExternalSystem() throws InterruptedException {
+        ThreadScheduler waitingLong = new ThreadScheduler("a2", LONG_DELAY_NANOS);
+        CountDownLatch begun = new CountDownLatch(1);
+        waitingLong.offer(Lane.EXTERNAL, () -> {
+            begun.countDown();
+            awaitGate();
+        });
+        begun.await();
+        waitingLong.close();
+        assertThat(waitingLong.threads()).extracting(Thread::getName).contains("kvmesh-a2-external-1");
+    }
+
+    @Test
     void callbacksMayWaitForEachOther() throws InterruptedException {
         int waiting = 40;
         CountDownLatch ended = new CountDownLatch(waiting);

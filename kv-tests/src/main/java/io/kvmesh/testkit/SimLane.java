@@ -48,7 +48,7 @@ final class SimLane {
     }
 
     private void run(Runnable task) {
-        if (lane == Lane.JOB) {
+        if (lane == Lane.JOB || lane == Lane.EXTERNAL) {
             process.loop().threads().runJob(process, task, this::freeThread);
             return;
         }
