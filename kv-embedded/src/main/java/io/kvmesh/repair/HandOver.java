@@ -29,7 +29,7 @@ import org.slf4j.LoggerFactory;
  *
  * <p>For each map, all present replicas are compared with this member, get what they lack or have older, and sync it.
  * Nothing is taken over from them. When all agreed, this member has nothing of the partition that they have not, and
- * {@code StorageEngine.dropPartitions} may drop it; {@link RepairHistory#forget} then forgets when it was repaired.
+ * {@code StoredPartitions.drop} may drop it; {@link RepairHistory#forget} then forgets when it was repaired.
  *
  * <p>A cell is withheld that a replica lacks and that is older than what replicas may have forgotten: its deletion may
  * have been missed here. If all replicas are new to the partition, that is known after their first comparison, and the

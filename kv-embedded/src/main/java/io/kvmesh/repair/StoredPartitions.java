@@ -31,12 +31,12 @@ final class StoredPartitions {
      * @return whether all is removed; else some of it may be there still
      */
     static boolean drop(RepairSeams seams, BitSet partitions, BooleanSupplier goesOn) {
-        return drop(seams, () -> seams.engine().dropSome(partitions), goesOn);
+        return drop(seams, () -> seams.engine().drops().dropSome(partitions), goesOn);
     }
 
-    /** As {@link #drop}, but keeps what {@link StorageEngine#dropSomeStale} keeps. */
+    /** As {@link #drop}, but keeps what {@link io.kvmesh.storage.PartitionDrops#dropSomeStale} keeps. */
     static boolean dropStale(RepairSeams seams, BitSet partitions, BooleanSupplier goesOn) {
-        return drop(seams, () -> seams.engine().dropSomeStale(partitions), goesOn);
+        return drop(seams, () -> seams.engine().drops().dropSomeStale(partitions), goesOn);
     }
 
     private static boolean drop(RepairSeams seams, Supplier<OptionalLong> step, BooleanSupplier goesOn) {
@@ -47,7 +47,7 @@ final class StoredPartitions {
             }
             seams.jobs().pause(pauseNanos.getAsLong());
         }
-        seams.engine().stopDropping();
+        seams.engine().drops().stopDropping();
         return false;
     }
 

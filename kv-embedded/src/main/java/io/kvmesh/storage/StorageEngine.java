@@ -26,13 +26,10 @@ import io.kvmesh.storage.log.CommitLog;
 import io.kvmesh.storage.sstable.TableOptions;
 import io.kvmesh.storage.sstable.TableReader;
 import java.io.IOException;
-import java.util.ArrayList;
-import java.util.BitSet;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalInt;
-import java.util.OptionalLong;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
@@ -73,7 +70,6 @@ public final class StorageEngine implements AutoCloseable {
     private static final long REPLAYED_BYTES_MAX = 1 << 20;
 
     private final StorageConfig config;
-    private final Manifest manifest;
     private final NodeId nodeId;
     private final long generation;
     private final MapRegistry maps;
@@ -84,6 +80,7 @@ public final class StorageEngine implements AutoCloseable {
     private final Compactor compactor;
     private final Rewrites rewrites;
     private final Damages damages;
+    private final PartitionDrops drops;
     private final ReadOnlyLatch latch;
     private final ReentrantLock appendLock;
     private final StorageOpening opening;
@@ -97,9 +94,8 @@ public final class StorageEngine implements AutoCloseable {
     private StorageEngine(StorageConfig config, Clock clock, Scheduler scheduler, StorageOpening opening) {
         this.config = config;
         this.opening = opening;
-        this.manifest = opening.manifest;
-        this.nodeId = manifest.identity().node();
-        this.generation = manifest.generation();
+        this.nodeId = opening.manifest.identity().node();
+        this.generation = opening.manifest.generation();
         this.maps = opening.maps;
         this.log = opening.log;
         this.flusher = opening.flusher;
@@ -108,6 +104,7 @@ public final class StorageEngine implements AutoCloseable {
         this.latch = opening.latch;
         this.appendLock = opening.appendLock;
         this.damages = new Damages(opening.files, config, opening, this::flush);
+        this.drops = new PartitionDrops(config.partitions(), opening, damages, this::flush, this::ensureOpen);
         this.syncer = new LogSyncer(log, clock, scheduler, latch, config.durability(), config.syncIntervalNanos());
         this.throttle = new WriteThrottle(clock, scheduler, List.of(opening.budget, compactor.pressure()));
         this.catalog = new MapCatalog(opening, this::ensureOpen);
@@ -276,80 +273,9 @@ public final class StorageEngine implements AutoCloseable {
         ensureOpen();
     }
 
-    /** As {@link #dropPartitions(BitSet)}, of the partitions from a first to a last one. */
-    public void dropPartitions(int first, int last) {
-        if (first < 0 || first > last || last >= config.partitions()) {
-            throw new IllegalArgumentException("partitions " + first + " to " + last + " are not a range of the "
-                    + config.partitions() + " partitions");
-        }
-        BitSet range = new BitSet();
-        range.set(first, last + 1);
-        dropPartitions(range);
-    }
-
-    /**
-     * Removes all that is stored of some partitions, of all maps, and returns when that is durable. Takes as long as
-     * rewriting the tables that have other partitions, too; {@link #dropSome} leaves room for other work. The caller
-     * sees to it that nobody writes to these partitions meanwhile; what is written to them afterwards is kept. One that
-     * fails, or is cut short by a crash, may have removed some of it, and is to be repeated. Damage is no obstacle:
-     * what of it was in these partitions is forgotten, and of the others nothing is answered that it may hide, as
-     * before, until it is repaired.
-     *
-     * @throws StoreException if that fails
-     * @throws StoreReadOnlyException if the disk failed, now or before
-     */
-    public void dropPartitions(BitSet partitions) {
-        while (dropSome(partitions).isPresent()) {
-            ensureOpen();
-        }
-    }
-
-    /**
-     * Does a part of {@link #dropPartitions(BitSet)}, so that other work of a thread comes between.
-     *
-     * @return how many nanoseconds to wait at least before this is called again with the same partitions; empty when
-     *     nothing is stored of them any more
-     * @throws StoreException if that fails; then it begins anew
-     */
-    public OptionalLong dropSome(BitSet partitions) {
-        return dropSome(partitions, new DroppedPartitions(partitions, config.partitions()));
-    }
-
-    /**
-     * As {@link #dropSome}, but maps with siblings keep their cells that are younger than gc grace. Such a cell may be
-     * the only copy of an acknowledged write, and no replica has forgotten a removal that follows it.
-     */
-    public OptionalLong dropSomeStale(BitSet partitions) {
-        return dropSome(partitions, new DroppedPartitions(partitions, config.partitions()).sparingRecentSiblings());
-    }
-
-    private OptionalLong dropSome(BitSet partitions, DroppedPartitions dropped) {
-        ensureOpen();
-        if (partitions.isEmpty() || partitions.length() > config.partitions()) {
-            throw new IllegalArgumentException(
-                    "partitions " + partitions + " are not some of the " + config.partitions() + " partitions");
-        }
-        if (!rewrites.isDropping(dropped)) {
-            flush();
-        }
-        try {
-            OptionalLong pauseNanos = rewrites.dropSome(dropped);
-            if (pauseNanos.isEmpty()) {
-                damages.forget(dropped);
-                exclusively(() -> {
-                    opening.clearings.forget(dropped);
-                    return null;
-                });
-            }
-            return pauseNanos;
-        } catch (IOException e) {
-            throw new StoreException("dropping partitions " + partitions + " failed: " + e, e);
-        }
-    }
-
-    /** Partitions of which {@link #dropSome} has removed a part keep the rest. */
-    public void stopDropping() {
-        rewrites.stopDropping();
+    /** Removes the partitions that this member no longer holds. */
+    public PartitionDrops drops() {
+        return drops;
     }
 
     /** A number that changes when keys are read or written. Work in the background gives way by it. */
@@ -638,15 +564,6 @@ public final class StorageEngine implements AutoCloseable {
         syncer.syncNow();
     }
 
-    private long logEnd() {
-        appendLock.lock();
-        try {
-            return log.endPosition();
-        } finally {
-            appendLock.unlock();
-        }
-    }
-
     /** Snapshots and backups of this store. */
     public StoreCopies copies() {
         ensureOpen();
@@ -739,34 +656,7 @@ public final class StorageEngine implements AutoCloseable {
                 return;
             }
             refuseFurtherCalls();
-            List<Exception> failures = new ArrayList<>();
-            if (opening.flushAdvised && !latch.isClosed()) {
-                // What was recovered after a crash may not be on stable storage in the old log. A sync of the new log
-                // does not change that, only its flush does.
-                attempt(failures, flusher::flushWaiting);
-            }
-            flusher.close();
-            attempt(failures, throttle::close);
-            attempt(failures, damages::close);
-            attempt(failures, compactor::close);
-            attempt(failures, syncer::close);
-            attempt(failures, this::finishLog);
-            attempt(failures, log::release);
-            for (MapStore map : maps.all()) {
-                map.view().tables().forEach(table -> attempt(failures, table::release));
-            }
-            attempt(failures, manifest::close);
-            attempt(failures, opening.files::release);
-            report(failures);
-        }
-    }
-
-    /** Lets the next opening miss whatever is missing of the log then. */
-    private void finishLog() throws IOException {
-        long end = logEnd();
-        log.finish();
-        if (!latch.isClosed()) {
-            manifest.edit(new ManifestItem.LogEnded(log.firstSegmentId(), end));
+            new StorageClosing(config.directory(), opening).close(throttle, damages, syncer);
         }
     }
 
@@ -780,30 +670,6 @@ public final class StorageEngine implements AutoCloseable {
                 appendLock.unlock();
             }
         });
-    }
-
-    /** A step of closing, after whose failure the others still have to be done. */
-    private interface ClosingStep {
-        void run() throws IOException;
-    }
-
-    private static void attempt(List<Exception> failures, ClosingStep step) {
-        try {
-            step.run();
-        } catch (IOException | RuntimeException e) {
-            failures.add(e);
-        }
-    }
-
-    private void report(List<Exception> failures) {
-        if (failures.isEmpty() || latch.isClosed()) {
-            // A store whose disk failed told so when it failed, and cannot close better than this.
-            return;
-        }
-        StoreException failure =
-                new StoreException("closing the store in " + config.directory() + " failed: " + failures.get(0));
-        failures.forEach(failure::addSuppressed);
-        throw failure;
     }
 
     /**

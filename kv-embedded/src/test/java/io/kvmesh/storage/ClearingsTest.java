@@ -185,7 +185,7 @@ class ClearingsTest {
         clearAll(engine, 50);
         BitSet all = new BitSet();
         all.set(0, PARTITIONS);
-        engine.dropPartitions(all);
+        engine.drops().dropPartitions(all);
         write(engine, "bern", cell("came back from another replica", 10));
         assertThat(engine.read(CITIES.id(), key("bern"))).isEqualTo(cell("came back from another replica", 10));
         engine.close();

@@ -262,9 +262,9 @@ class DamagesTest {
         openWithCities().close();
         Files.delete(onlyTable());
         StorageEngine engine = open();
-        engine.dropPartitions(1, 15);
+        engine.drops().dropPartitions(1, 15);
         assertThat(engine.damages().all()).as("it may have held partition 0").hasSize(1);
-        engine.dropPartitions(0, 15);
+        engine.drops().dropPartitions(0, 15);
         assertThat(engine.damages().all()).isEmpty();
         assertThat(text(engine, "city1")).isNull();
         engine.close();

@@ -127,7 +127,7 @@ class DroppedDamageTest {
             Path table = onlyTable(fixture);
             // The blocks of records are in the first half of the file.
             flip(table, 10 + Files.size(table) / 2 * place / PLACES);
-            engine.dropPartitions(FIRST, LAST);
+            engine.drops().dropPartitions(FIRST, LAST);
             Set<String> refused = refused(engine);
             List<Damage> damages = engine.damages().all();
             assertThat(damages).hasSize(refused.isEmpty() ? 0 : 1);
@@ -151,7 +151,7 @@ class DroppedDamageTest {
         StorageFixture fixture = filled("store");
         StorageEngine engine = open(fixture);
         flip(onlyTable(fixture), 20);
-        engine.dropPartitions(FIRST, LAST);
+        engine.drops().dropPartitions(FIRST, LAST);
         assertThat(refused(engine)).isNotEmpty();
         for (int i = 0; i < KEYS; i++) {
             String key = "city" + i;
@@ -174,7 +174,7 @@ class DroppedDamageTest {
         StorageEngine engine = open(fixture);
         BitSet dropped = new BitSet();
         dropped.set(FIRST, LAST + 1);
-        engine.dropPartitions(dropped);
+        engine.drops().dropPartitions(dropped);
         int kept = (int) Stream.iterate(0, i -> i < KEYS, i -> i + 1)
                 .filter(i -> !isDropped("city" + i))
                 .count();
@@ -203,13 +203,13 @@ class DroppedDamageTest {
             broken.files.failAfter(call);
             failed = false;
             try {
-                engine.dropPartitions(FIRST, LAST);
+                engine.drops().dropPartitions(FIRST, LAST);
             } catch (KvException e) {
                 failed = true;
             }
             broken.files.heal();
             StorageEngine reopened = open(broken.crashed(temporary.resolve("crashed" + call)));
-            reopened.dropPartitions(FIRST, LAST);
+            reopened.drops().dropPartitions(FIRST, LAST);
             assertThat(refused(reopened)).isNotEmpty();
             repair(reopened);
             assertThat(refused(reopened)).isEmpty();

@@ -58,7 +58,7 @@ class DroppedPartitionsTest {
         fill(engine, 1);
         engine.flush();
         fill(engine, 2);
-        engine.dropPartitions(FIRST, LAST);
+        engine.drops().dropPartitions(FIRST, LAST);
         expect(engine, 2, false);
         engine.close();
         StorageEngine reopened = fixture.open();
@@ -73,8 +73,8 @@ class DroppedPartitionsTest {
     void whatIsWrittenAfterwardsIsKeptEvenIfItIsOlder() {
         StorageEngine engine = fixture.open();
         fill(engine, 5);
-        engine.dropPartitions(FIRST, LAST);
-        engine.dropPartitions(0, 15);
+        engine.drops().dropPartitions(FIRST, LAST);
+        engine.drops().dropPartitions(0, 15);
         assertThat(engine.info().disk().sstableCount()).isZero();
         fill(engine, 1);
         expect(engine, 1, true);
@@ -91,7 +91,7 @@ class DroppedPartitionsTest {
         }
         engine.flush();
         long writtenBytes = engine.info().compactions().writtenBytes();
-        engine.dropPartitions(FIRST, LAST);
+        engine.drops().dropPartitions(FIRST, LAST);
         assertThat(engine.info().disk().sstableCount()).isZero();
         assertThat(engine.info().compactions().writtenBytes()).isEqualTo(writtenBytes);
         engine.close();
@@ -106,7 +106,7 @@ class DroppedPartitionsTest {
         }
         // Chooses the four tables, whose merge is then offered, and not run.
         fixture.scheduler.runOffered();
-        engine.dropPartitions(FIRST, LAST);
+        engine.drops().dropPartitions(FIRST, LAST);
         expect(engine, 4, false);
         fixture.scheduler.runAll();
         expect(engine, 4, false);
@@ -125,7 +125,7 @@ class DroppedPartitionsTest {
             broken.files.failAfter(call);
             failed = 0;
             try {
-                engine.dropPartitions(FIRST, LAST);
+                engine.drops().dropPartitions(FIRST, LAST);
             } catch (KvException e) {
                 failed = 1;
             }
@@ -138,7 +138,7 @@ class DroppedPartitionsTest {
                     assertThat(text(reopened, key)).as(key).isEqualTo("v2");
                 }
             }
-            reopened.dropPartitions(FIRST, LAST);
+            reopened.drops().dropPartitions(FIRST, LAST);
             expect(reopened, 2, false);
             reopened.close();
             engine.close();
@@ -150,7 +150,7 @@ class DroppedPartitionsTest {
     void aRangeThatIsNoneIsRefused() {
         StorageEngine engine = fixture.open();
         for (int[] range : new int[][] {{-1, 3}, {5, 4}, {0, 16}}) {
-            assertThatThrownBy(() -> engine.dropPartitions(range[0], range[1]))
+            assertThatThrownBy(() -> engine.drops().dropPartitions(range[0], range[1]))
                     .isInstanceOf(IllegalArgumentException.class)
                     .hasMessageContaining("partitions " + range[0] + " to " + range[1]);
         }
@@ -165,7 +165,7 @@ class DroppedPartitionsTest {
         beyond.set(FIRST, LAST + 1);
         beyond.set(16);
         for (BitSet refused : List.of(beyond, new BitSet())) {
-            assertThatThrownBy(() -> engine.dropPartitions(refused))
+            assertThatThrownBy(() -> engine.drops().dropPartitions(refused))
                     .isInstanceOf(IllegalArgumentException.class)
                     .hasMessageContaining("partitions " + refused + " are not some of the 16 partitions");
         }

@@ -100,14 +100,14 @@ class SiblingStorageTest {
         BitSet all = new BitSet();
         all.set(0, engine.partitions());
 
-        while (engine.dropSomeStale(all).isPresent()) {
+        while (engine.drops().dropSomeStale(all).isPresent()) {
             assertThat(Carts.values(read("ada"))).containsExactly("tea");
         }
 
         assertThat(read("bob")).isNull();
         assertThat(StorageFixture.text(engine, "rome")).isNull();
         long losses = engine.siblings().losses();
-        engine.dropPartitions(all);
+        engine.drops().dropPartitions(all);
         assertThat(read("ada")).isNull();
         assertThat(engine.siblings().losses()).isGreaterThan(losses);
     }
