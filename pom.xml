@@ -58,6 +58,7 @@
     <awaitility.version>4.3.0</awaitility.version>
     <archunit.version>1.5.0</archunit.version>
     <guava.version>33.5.0-jre</guava.version>
+    <postgresql.version>42.7.13</postgresql.version>
     <lincheck.version>3.7</lincheck.version>
     <errorprone.version>2.42.0</errorprone.version>
     <nullaway.version>0.14.3</nullaway.version>

@@ -4,7 +4,6 @@ module io.kvmesh {
     requires com.fasterxml.jackson.core;
     requires com.github.benmanes.caffeine;
     requires java.management;
-    requires java.sql;
     requires jdk.management;
     requires org.apache.httpcomponents.core5.httpcore5;
     requires org.jgroups;
@@ -13,6 +12,7 @@ module io.kvmesh {
     requires org.xerial.sqlitejdbc;
     requires static com.github.luben.zstd_jni;
     requires static micrometer.core;
+    requires transitive java.sql;
     requires transitive org.jspecify;
 
     exports io.kvmesh;

@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import javax.sql.DataSource;
 
 /**
  * Gives a ring of two members its third vote, through one row for each cluster in a store outside of the mesh.
@@ -18,6 +19,28 @@ import java.util.Optional;
 public interface TieBreaker {
     /** The version that {@link #compareAndSet} expects if the cluster has no row. No row has this version. */
     long NO_ROW = 0;
+
+    /**
+     * Returns a tie-breaker in the table {@code kvmesh_tie_breaker} of a SQL database, which also serves as discovery.
+     *
+     * <p>The first call that reaches the database creates the table if it is missing. Each call borrows one connection,
+     * and returns it at once with its settings unchanged. A statement commits by itself, and times out after 3 s. The
+     * data source decides how long the wait for a connection may take.
+     *
+     * <p>Several clusters can share the table. All members of a cluster must reach the same table, on the primary.
+     */
+    static TieBreaker jdbc(DataSource dataSource) {
+        return jdbc(dataSource, JdbcTieBreaker.TABLE_DEFAULT);
+    }
+
+    /**
+     * Like {@link #jdbc(DataSource)}, with another table.
+     *
+     * @param table {@code NAME} or {@code SCHEMA.NAME}, without quotes
+     */
+    static TieBreaker jdbc(DataSource dataSource, String table) {
+        return new JdbcTieBreaker(dataSource, table);
+    }
 
     /**
      * Returns the row of a cluster, or nothing if it has none.

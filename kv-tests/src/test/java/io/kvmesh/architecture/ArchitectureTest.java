@@ -170,7 +170,8 @@ class ArchitectureTest {
             Map.ofEntries(
                     row("org.jgroups", "io.kvmesh.transport.jgroups"),
                     row("com.esotericsoftware", "io.kvmesh.codec"),
-                    row("java.sql", "io.kvmesh.metadata.sqlite"),
+                    row("java.sql", "io.kvmesh.api", "io.kvmesh.metadata.sqlite"),
+                    row("javax.sql", "io.kvmesh.api"),
                     row("javax.net.ssl", "io.kvmesh.api", "io.kvmesh.transport.jgroups", "io.kvmesh.http"),
                     row("javax.crypto", "io.kvmesh.transport.jgroups"),
                     row("javax.management", "io.kvmesh.metrics.export"),

@@ -68,7 +68,10 @@ final class PublicApi {
 
     private boolean isKnown(JavaClass type) {
         String name = type.getPackageName();
-        return packages.contains(name) || name.startsWith("java.") || name.startsWith("javax.net.");
+        return packages.contains(name)
+                || name.startsWith("java.")
+                || name.startsWith("javax.net.")
+                || name.equals("javax.sql");
     }
 
     private static boolean isVisible(JavaClass type) {

@@ -1,0 +1,214 @@
+package io.kvmesh.api;
+
+import java.io.IOException;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.regex.Pattern;
+import javax.sql.DataSource;
+
+/**
+ * A tie-breaker in one table of a SQL database. Safe for any thread.
+ *
+ * <p>The key of the table is the cluster's name and an entry. The entry {@value #RING} has the row that is changed by
+ * compare-and-set. Each other entry is an announced address with the database's time, so the members' clocks do not
+ * matter. A call borrows a connection, and returns it at once.
+ */
+final class JdbcTieBreaker implements TieBreaker {
+    static final String TABLE_DEFAULT = "kvmesh_tie_breaker";
+
+    /** No address equals this, since an address has a colon. */
+    private static final String RING = "ring";
+
+    private static final Pattern TABLE_NAME = Pattern.compile("([A-Za-z_]\\w*\\.){0,2}[A-Za-z_]\\w*");
+    private static final String OF_ENTRY = " WHERE cluster_name = ? AND entry_name = ?";
+    private static final int ADDRESS_LIFE_SECONDS = 60;
+    private static final int SQLITE_ERROR = 1;
+    private static final int SQLITE_CONSTRAINT = 19;
+
+    private final DataSource dataSource;
+    private final String table;
+    /** False again after any failure, since the database may have been replaced. */
+    private volatile boolean hasSeenTable;
+
+    @FunctionalInterface
+    private interface Work<T> {
+        T run(SqlSession session) throws SQLException, IOException;
+    }
+
+    JdbcTieBreaker(DataSource dataSource, String table) {
+        if (!TABLE_NAME.matcher(Objects.requireNonNull(table, "table")).matches()) {
+            throw new IllegalArgumentException("table '" + table
+                    + "' must be a name out of A-Z a-z 0-9 _ that begins with no digit, or SCHEMA.NAME");
+        }
+        this.dataSource = Objects.requireNonNull(dataSource, "dataSource");
+        this.table = table;
+    }
+
+    @Override
+    public Optional<Row> read(String cluster) throws IOException {
+        return inSession(session -> select(session, cluster));
+    }
+
+    @Override
+    public boolean compareAndSet(String cluster, long expectedVersion, Row next) throws IOException {
+        return inSession(session -> expectedVersion == NO_ROW
+                ? insert(session, cluster, next)
+                : replace(session, cluster, expectedVersion, next));
+    }
+
+    @Override
+    public void announce(String cluster, String address) throws IOException {
+        if (!address.contains(":")) {
+            throw new IllegalArgumentException("address '" + address + "' must be host:port");
+        }
+        inSession(session -> {
+            String now = session.dialect().epochSeconds();
+            if (session.update("UPDATE " + table + " SET announced_at = " + now + OF_ENTRY, cluster, address) == 0) {
+                // A duplicate means that the same address has just been announced.
+                insertUnlessDuplicate(
+                        session,
+                        "(cluster_name, entry_name, announced_at) VALUES (?, ?, " + now + ")",
+                        cluster,
+                        address);
+            }
+            // The entry of the ring has no time, so neither this condition nor that of addresses() matches it.
+            return session.update(
+                    "DELETE FROM " + table + " WHERE cluster_name = ? AND announced_at < " + oldestValid(session),
+                    cluster);
+        });
+    }
+
+    @Override
+    public List<String> addresses(String cluster) throws IOException {
+        return inSession(session -> session.query(
+                "SELECT entry_name FROM " + table + " WHERE cluster_name = ? AND announced_at >= "
+                        + oldestValid(session) + " ORDER BY entry_name",
+                row -> row.getString(1),
+                cluster));
+    }
+
+    /** Leaves out the data source, whose text can have a password. */
+    @Override
+    public String toString() {
+        return "table " + table;
+    }
+
+    private <T> T inSession(Work<T> work) throws IOException {
+        try (Connection connection = dataSource.getConnection();
+                SqlSession session = new SqlSession(connection)) {
+            session.begin();
+            if (!hasSeenTable) {
+                createTableIfMissing(session);
+                hasSeenTable = true;
+            }
+            return work.run(session);
+        } catch (SQLException e) {
+            hasSeenTable = false;
+            throw new IOException("cannot use table " + table + ": " + e.getMessage(), e);
+        }
+    }
+
+    private void createTableIfMissing(SqlSession session) throws SQLException, IOException {
+        if (tableFault(session).isEmpty()) {
+            return;
+        }
+        String create = session.dialect().createTable(table);
+        try {
+            session.update(create);
+        } catch (SQLException refusal) {
+            // Another member may have created the table meanwhile.
+            Optional<String> fault = tableFault(session);
+            if (fault.isPresent()) {
+                throw new IOException(
+                        "table " + table + " can be neither read (" + fault.get() + ") nor created ("
+                                + refusal.getMessage() + "). Create it as follows, and grant this user SELECT, INSERT,"
+                                + " UPDATE and DELETE on it: " + create,
+                        refusal);
+            }
+        }
+    }
+
+    /** What the database says if the table, one of its columns or the right to read it is missing. */
+    private Optional<String> tableFault(SqlSession session) throws SQLException {
+        try {
+            session.query(
+                    "SELECT cluster_name, entry_name, row_version, row_value, announced_at FROM " + table
+                            + " WHERE 1 = 0",
+                    row -> row.getString(1));
+            return Optional.empty();
+        } catch (SQLException e) {
+            // Class 42 is the standard's for unknown names and missing rights, and S0 is that of SQL Server.
+            if (hasStateClass(e, "42") || hasStateClass(e, "S0") || hasSqliteCode(session, e, SQLITE_ERROR)) {
+                return Optional.of(String.valueOf(e.getMessage()));
+            }
+            throw e;
+        }
+    }
+
+    private Optional<Row> select(SqlSession session, String cluster) throws SQLException, IOException {
+        List<Row> rows = session.query(
+                "SELECT row_version, row_value FROM " + table + OF_ENTRY,
+                // Oracle stores an empty value as NULL.
+                row -> new Row(row.getLong(1), Objects.requireNonNullElse(row.getBytes(2), new byte[0])),
+                cluster,
+                RING);
+        if (rows.size() > 1) {
+            throw new IOException("table " + table + " has " + rows.size() + " rows for the ring of cluster '" + cluster
+                    + "'. It needs the primary key (cluster_name, entry_name)");
+        }
+        return rows.stream().findFirst();
+    }
+
+    private boolean insert(SqlSession session, String cluster, Row first) throws SQLException, IOException {
+        boolean isInserted = insertUnlessDuplicate(
+                session,
+                "(cluster_name, entry_name, row_version, row_value) VALUES (?, ?, ?, ?)",
+                cluster,
+                RING,
+                first.version(),
+                first.value());
+        // A table that was made by hand may lack the primary key, which would let two inserts win, or have a further
+        // constraint, which would look like a duplicate for ever. Reading the row exposes both.
+        if (select(session, cluster).isEmpty()) {
+            throw new IOException("table " + table + " does not take the row of cluster '" + cluster
+                    + "'. It must have no constraints beyond these: "
+                    + session.dialect().createTable(table));
+        }
+        return isInserted;
+    }
+
+    private boolean replace(SqlSession session, String cluster, long expectedVersion, Row next) throws SQLException {
+        String sql = "UPDATE " + table + " SET row_version = ?, row_value = ?" + OF_ENTRY + " AND row_version = ?";
+        return session.update(sql, next.version(), next.value(), cluster, RING, expectedVersion) > 0;
+    }
+
+    private boolean insertUnlessDuplicate(SqlSession session, String columnsAndValues, Object... parameters)
+            throws SQLException {
+        try {
+            session.update("INSERT INTO " + table + " " + columnsAndValues, parameters);
+            return true;
+        } catch (SQLException e) {
+            // Class 23 is the standard's for a violated constraint.
+            if (hasStateClass(e, "23") || hasSqliteCode(session, e, SQLITE_CONSTRAINT)) {
+                return false;
+            }
+            throw e;
+        }
+    }
+
+    private static String oldestValid(SqlSession session) throws SQLException {
+        return session.dialect().epochSeconds() + " - " + ADDRESS_LIFE_SECONDS;
+    }
+
+    private static boolean hasStateClass(SQLException e, String stateClass) {
+        return e.getSQLState() != null && e.getSQLState().startsWith(stateClass);
+    }
+
+    /** The driver of SQLite reports no SQL states. */
+    private static boolean hasSqliteCode(SqlSession session, SQLException e, int code) throws SQLException {
+        return e.getErrorCode() == code && session.dialect() == SqlDialect.SQLITE;
+    }
+}
