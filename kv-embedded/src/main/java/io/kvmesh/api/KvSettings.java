@@ -98,7 +98,7 @@ public abstract class KvSettings<B extends KvSettings<B>> {
     String replaces;
 
     Duration repairInterval = Duration.ofDays(1);
-    long streamBytesPerSecond = 16L * 1024 * 1024;
+    long streamBytesPerSecond = 128L * 1024 * 1024;
     long compactionBytesPerSecond;
     int logSegmentBytes = 16 * 1024 * 1024;
     int blockBytes = 4 * 1024;
@@ -520,7 +520,7 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * How fast this member fetches the partitions that it gains when it joins, or when others leave: so much of keys
      * and values in a second. More lets the ring change sooner, less leaves more to those who read and write meanwhile.
      *
-     * @param value from 1 KiB to 1 TiB; 16 MiB by default
+     * @param value from 1 KiB to 1 TiB; 128 MiB by default
      */
     public B streamBytesPerSecond(long value) {
         streamBytesPerSecond = value;

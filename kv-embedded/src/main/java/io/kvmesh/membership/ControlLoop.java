@@ -113,6 +113,12 @@ final class ControlLoop {
         publishChanges();
     }
 
+    void roomMade() {
+        ring.store().onRoomMade();
+        ring.retryDeferred();
+        publishChanges();
+    }
+
     void callTheRoll(Consumer<RollCall> news) {
         news.accept(ring.rollCall());
         ring.onNews();

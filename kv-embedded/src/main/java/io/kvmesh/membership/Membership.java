@@ -168,6 +168,11 @@ public final class Membership implements PeerSessions.Listener {
         onLane(() -> whenStarted(ControlLoop::handedOver));
     }
 
+    /** A drop of partitions has ended, for which {@link Listener#onGaining} may have waited. Any thread. */
+    public void roomMade() {
+        onLane(() -> whenStarted(ControlLoop::roomMade));
+    }
+
     /** What the listener says of being ready, or of what is owed, has changed. Any thread. */
     public void onAttendanceNews() {
         onLane(() -> whenStarted(running -> running.callTheRoll(RollCall::look)));
@@ -352,7 +357,7 @@ public final class Membership implements PeerSessions.Listener {
          *
          * @param stale those of which this member must have nothing left, since others, from whom it fetches them, may
          *     have forgotten by now that it was deleted
-         * @return whether that is so; if not, this is asked again in the next round
+         * @return whether that is so; if not, this is asked again after {@link #roomMade}, and in the next round
          */
         boolean onGaining(BitSet stale);
 

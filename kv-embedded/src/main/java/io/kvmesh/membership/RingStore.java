@@ -44,6 +44,9 @@ final class RingStore {
     /** A decided state that waits for the end of read leases. */
     private @Nullable RingState deferred;
 
+    /** A decided state that waits until this member has dropped what it has of the partitions that it gains. */
+    private @Nullable RingState awaitingRoom;
+
     RingStore(MembershipSeams seams, Roster roster, ViewBuilder views, MemberRecords records) {
         this.seams = seams;
         this.roster = roster;
@@ -99,7 +102,15 @@ final class RingStore {
             return false;
         }
         RingViews rings = views.rings().then(next);
-        return hasRoom(rings) && take(known, next, rings, false);
+        boolean hasRoom = hasRoom(rings);
+        awaitingRoom = hasRoom ? null : next;
+        return hasRoom && take(known, next, rings, false);
+    }
+
+    /** The state that has waited for room is the next one for {@link #adoptDeferred}. */
+    void onRoomMade() {
+        deferred = deferred == null ? awaitingRoom : deferred;
+        awaitingRoom = null;
     }
 
     boolean hasDeferred() {

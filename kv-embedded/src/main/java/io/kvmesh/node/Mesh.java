@@ -179,12 +179,13 @@ final class Mesh implements Membership.Listener {
                 jobs,
                 settler,
                 permits);
-        bootstrap = new Bootstrap(repairSeams, config.streamBytesPerSecond(), this::useStore, membership::streamed);
+        bootstrap = new Bootstrap(
+                repairSeams, config.streamBytesPerSecond(), this::useStore, membership::streamed, membership::roomMade);
         repairHistory = new RepairHistory(config.partitions(), config.gcGrace().toNanos() / 1_000, this::useStore);
         rebuild =
                 new Rebuild(repairSeams, repairHistory, fence, config.gcGrace().toNanos() / 1_000, this::useStore);
         directoryHistory = new DirectoryHistory(repairSeams, rebuild, this::useStore);
-        givingUp = new GivingUp(repairSeams, repairHistory, membership::handedOver);
+        givingUp = new GivingUp(repairSeams, repairHistory, membership::handedOver, membership::roomMade);
         briefings = new Briefings(repairSeams, this::isReady, membership::onAttendanceNews);
         promiseBound = new PromiseBound(stamps, this::useStore);
         replica.useBound(promiseBound);

@@ -22,15 +22,20 @@ import org.jspecify.annotations.Nullable;
  * as well. So when this member has what the others had, it has everything, and says so.
  */
 public final class Bootstrap {
-    static final long PAUSE_NANOS = TimeUnit.SECONDS.toNanos(1);
+    /** The usual obstacle is a source that learns of the change a moment later. */
+    private static final long PAUSE_NANOS_MIN = TimeUnit.MILLISECONDS.toNanos(10);
+
+    private static final long PAUSE_NANOS_MAX = TimeUnit.SECONDS.toNanos(1);
 
     private final RepairSeams seams;
     private final long bytesPerSecondMax;
     private final Consumer<Consumer<NodeStore>> storeAccess;
     private final Consumer<RingEpoch> streamed;
+    private final Runnable onRoomMade;
     private final Job fetching;
     private final Job makingRoom;
     private @Nullable GainRun run;
+    private volatile long pauseNanos = PAUSE_NANOS_MIN;
     /** Where nothing is stored that was written before a state of the ring. */
     private Room room = new Room(RingEpoch.NONE, new BitSet());
     /** What is being made; two that drop at once would begin each other's work anew, without end. */
@@ -43,12 +48,15 @@ public final class Bootstrap {
      * @param storeAccess runs something with the node store on the control lane, soon; never again when the store is
      *     closed
      * @param streamed told the state with which a change began for which all is fetched
+     * @param onRoomMade told in the background when {@link #makeRoom} is to be called again
      */
     public Bootstrap(
             RepairSeams seams,
             long bytesPerSecondMax,
             Consumer<Consumer<NodeStore>> storeAccess,
-            Consumer<RingEpoch> streamed) {
+            Consumer<RingEpoch> streamed,
+            Runnable onRoomMade) {
+        this.onRoomMade = onRoomMade;
         this.seams = seams;
         this.bytesPerSecondMax = bytesPerSecondMax;
         this.storeAccess = storeAccess;
@@ -84,6 +92,7 @@ public final class Bootstrap {
                 before.cancel();
             }
             run = next;
+            pauseNanos = PAUSE_NANOS_MIN;
         }
         if (next != null) {
             fetching.runSoon();
@@ -109,7 +118,9 @@ public final class Bootstrap {
             return Job.WHEN_ASKED;
         } catch (KvException e) {
             current.waitsFor(e);
-            return PAUSE_NANOS;
+            long dueNanos = pauseNanos;
+            pauseNanos = Math.min(PAUSE_NANOS_MAX, 2 * dueNanos);
+            return dueNanos;
         }
     }
 
@@ -163,6 +174,7 @@ public final class Bootstrap {
                     room.partitions().or(wanted.partitions());
                 }
             }
+            onRoomMade.run();
         }
         return Job.WHEN_ASKED;
     }

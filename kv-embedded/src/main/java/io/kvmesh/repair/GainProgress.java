@@ -93,8 +93,8 @@ final class GainProgress {
     }
 
     /** All of these partitions of a map was written here; it may be lost with the power until the engine has synced. */
-    synchronized void fetched(MapId map, int first, int last) {
-        fetched.computeIfAbsent(map, absent -> new BitSet()).set(first, last + 1);
+    synchronized void fetched(MapId map, BitSet newPartitions) {
+        fetched.computeIfAbsent(map, absent -> new BitSet()).or(newPartitions);
         unsaved.add(map);
     }
 

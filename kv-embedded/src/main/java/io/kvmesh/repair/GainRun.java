@@ -11,20 +11,18 @@ import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.repair.RepairPlan.Leg;
 import io.kvmesh.replica.MapLists;
+import io.kvmesh.replica.PageMessages;
 import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.ring.RingChange;
 import io.kvmesh.runtime.Signal;
 import io.kvmesh.transport.Verb;
-import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.List;
-import java.util.Objects;
 import java.util.Optional;
 import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -35,8 +33,9 @@ import org.slf4j.LoggerFactory;
  *
  * <ol>
  *   <li>Ask those who hold the partitions for their maps, and create these here.
- *   <li>Fetch map by map, a few partitions at a time, from the sources that {@link RingChange} names, as fast as the
- *       settings allow. When a source is not there, wait, or take others.
+ *   <li>Fetch map by map from the sources that {@link RingChange} names, as fast as the settings allow. Partitions with
+ *       the same sources are fetched together, the more the smaller they are. When a source is not there, wait, or take
+ *       others.
  *   <li>Sync now and then, and remember what was fetched: after a restart only the rest is, see {@link GainProgress}.
  *   <li>Write it all to tables, so that it survives a loss of power.
  * </ol>
@@ -45,6 +44,11 @@ final class GainRun {
     private static final Logger LOG = LoggerFactory.getLogger(Bootstrap.class);
     /** What was fetched since is fetched again after a restart. */
     static final long SAVE_NANOS = TimeUnit.SECONDS.toNanos(1);
+
+    /** A part whose source fails is fetched again from its beginning, so parts aim at this size at most. */
+    private static final long PART_BYTES_MAX = 8L << 20;
+    /** A part has at most so many times the partitions of the one before: a few empty partitions prove little. */
+    private static final int PART_GROWTH_MAX = 8;
 
     private static final long STORE_ANSWER_NANOS = TimeUnit.SECONDS.toNanos(10);
 
@@ -64,14 +68,18 @@ final class GainRun {
     /** What is under way, or was when something got in its way. */
     private @Nullable Part part;
 
+    /** How many partitions the next part may have. */
+    private int partitionsMax = 1;
+
     private long cells;
+    private long bytes;
     private boolean saved;
     private long savedNanos;
     private @Nullable String obstacle;
     private boolean over;
 
-    /** Some partitions of one map. */
-    private record Part(MapDescriptor of, Gain gain, List<NodeId> sources, RangeFetch fetch) {}
+    /** Some partitions of one map, which all of these sources are asked for. */
+    private record Part(MapDescriptor of, BitSet partitions, List<NodeId> sources, RangeFetch fetch) {}
 
     GainRun(RepairSeams seams, RingEpoch epoch, BitSet wanted, GainProgress progress, long bytesPerSecondMax) {
         this.seams = seams;
@@ -155,7 +163,8 @@ final class GainRun {
     /** The maps that any of the sources knows, created here. Without those of one, nothing can be fetched from it. */
     private List<MapDescriptor> learnMaps() {
         SortedSet<NodeId> sources = new TreeSet<>();
-        Gain.of(change(), wanted, self(), this::isAvailable).forEach(gain -> sources.addAll(sourcesOf(gain)));
+        RingChange change = change();
+        wanted.stream().forEach(partition -> sources.addAll(sourcesOf(change, partition)));
         TreeMap<String, MapDescriptor> known = new TreeMap<>();
         for (NodeId source : sources) {
             mapsOf(source).forEach(each -> known.put(each.name(), each));
@@ -192,6 +201,7 @@ final class GainRun {
     /** The caller holds the monitor. */
     private void enterMap(List<MapDescriptor> all) {
         missing = new BitSet();
+        partitionsMax = 1;
         if (map < all.size()) {
             missing.or(wanted);
             missing.andNot(progress.of(all.get(map).id()));
@@ -207,24 +217,34 @@ final class GainRun {
     }
 
     private Part nextPart(List<MapDescriptor> all) {
-        Gain gain = Gain.of(change(), missing, self(), this::isAvailable).get(0);
-        List<NodeId> sources = sourcesOf(gain);
-        KeySpan span = KeySpan.ofPartitions(gain.first(), gain.last());
+        RingChange change = change();
+        int first = missing.nextSetBit(0);
+        List<NodeId> sources = sourcesOf(change, first);
+        boolean mayHaveGaps = sources.stream()
+                .allMatch(source -> seams.messenger().versionWith(source) >= PageMessages.PARTITIONS_VERSION);
+        BitSet partitions = new BitSet();
+        int count = 0;
+        for (int next = first; next >= 0 && count < partitionsMax; next = missing.nextSetBit(next + 1)) {
+            if (!mayHaveGaps && next != first + count) {
+                break;
+            }
+            List<NodeId> others = change.sources(next, self(), this::isAvailable);
+            if (next == first || (others != null && others.size() == sources.size() && others.containsAll(sources))) {
+                partitions.set(next);
+                count++;
+            }
+        }
+        KeySpan span = KeySpan.ofPartitions(first, partitions.length() - 1);
         List<Leg> legs = sources.stream().map(source -> new Leg(source, span)).toList();
-        MapDescriptor of = all.get(map);
-        return new Part(
-                of,
-                gain,
-                sources,
-                new RangeFetch(seams, epoch, of, legs, bytesPerSecondMax)
-                        .settling()
-                        .givingWay());
+        RangeFetch fetch = new RangeFetch(seams, epoch, all.get(map), legs, bytesPerSecondMax).settling();
+        fetch = mayHaveGaps ? fetch.only(partitions) : fetch;
+        return new Part(all.get(map), partitions, sources, bytes < RepairSeams.BURST_BYTES ? fetch : fetch.givingWay());
     }
 
-    private static List<NodeId> sourcesOf(Gain gain) {
-        List<NodeId> sources = gain.sources();
+    private List<NodeId> sourcesOf(RingChange change, int partition) {
+        List<NodeId> sources = change.sources(partition, self(), this::isAvailable);
         if (sources == null) {
-            throw new StoreException("too few of those who hold partition " + gain.first() + " are there");
+            throw new StoreException("too few of those who hold partition " + partition + " are there");
         }
         return sources;
     }
@@ -233,7 +253,9 @@ final class GainRun {
         long nowNanos = seams.clock().monotonicNanos();
         boolean isToBeSaved;
         synchronized (this) {
-            missing.clear(done.gain().first(), done.gain().last() + 1);
+            missing.andNot(done.partitions());
+            partitionsMax = partitionsAfter(done);
+            bytes += done.fetch().bytes();
             cells += done.fetch().cells();
             obstacle = null;
             isToBeSaved = !saved || nowNanos - savedNanos >= SAVE_NANOS;
@@ -242,12 +264,21 @@ final class GainRun {
                 savedNanos = nowNanos;
             }
         }
-        progress.fetched(done.of().id(), done.gain().first(), done.gain().last());
+        progress.fetched(done.of().id(), done.partitions());
         if (isToBeSaved) {
             // What counts as fetched after a restart must survive whatever ends this run.
             seams.engine().sync();
             progress.save();
         }
+    }
+
+    /** So many partitions as take half of the time between two saves, judged by the last part. */
+    private int partitionsAfter(Part done) {
+        long aimedBytes = Math.min(PART_BYTES_MAX, bytesPerSecondMax / 2);
+        long fitting = done.partitions().cardinality()
+                * aimedBytes
+                / Math.max(1, done.fetch().bytes());
+        return (int) Math.max(1, Math.min(fitting, Math.min(wanted.length(), PART_GROWTH_MAX * partitionsMax)));
     }
 
     private RingChange change() {
@@ -265,34 +296,5 @@ final class GainRun {
 
     private NodeId self() {
         return seams.view().get().self();
-    }
-
-    /**
-     * Partitions that follow each other and are fetched from the same members. Immutable.
-     *
-     * @param sources all of whom have a part of what there is; null if too few of them are there now
-     */
-    private record Gain(int first, int last, @Nullable List<NodeId> sources) {
-        /** What is fetched as one: if a source fails meanwhile, it is fetched again from its beginning. */
-        static final int PARTITIONS_MAX = 16;
-
-        /** What is still to be fetched of a change, in the order of the partitions. */
-        static List<Gain> of(RingChange change, BitSet wanted, NodeId self, Predicate<NodeId> isAvailable) {
-            List<Gain> gains = new ArrayList<>();
-            for (int partition = wanted.nextSetBit(0); partition >= 0; partition = wanted.nextSetBit(partition + 1)) {
-                List<NodeId> sources = change.sources(partition, self, isAvailable);
-                Gain last = gains.isEmpty() ? null : gains.get(gains.size() - 1);
-                boolean follows = last != null
-                        && last.last + 1 == partition
-                        && partition - last.first < PARTITIONS_MAX
-                        && Objects.equals(last.sources, sources);
-                if (last != null && follows) {
-                    gains.set(gains.size() - 1, new Gain(last.first, partition, sources));
-                } else {
-                    gains.add(new Gain(partition, partition, sources));
-                }
-            }
-            return gains;
-        }
     }
 }

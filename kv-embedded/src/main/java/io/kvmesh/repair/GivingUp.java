@@ -24,8 +24,9 @@ import org.slf4j.LoggerFactory;
  * <ol>
  *   <li>With every new state of the ring, and now and then, look of which such partitions anything is stored. That is
  *       all there is to remember, so a restart goes on where it was.
- *   <li>Hand over one after the other, see {@link HandOver}. While the ring is switched but still written to as before,
- *       those that this member is about to lose are handed over, too, and dropped when the change is over.
+ *   <li>Find those that their replicas have already, see {@link HandOverCheck}, and hand over the others one by one,
+ *       see {@link HandOver}. While the ring is switched but still written to as before, those that this member is
+ *       about to lose are handed over, too, and dropped when the change is over.
  *   <li>Drop at once all that were handed over, if the ring has not given them to this member meanwhile.
  *   <li>What could not be handed over is tried again after a pause.
  * </ol>
@@ -35,7 +36,7 @@ import org.slf4j.LoggerFactory;
  */
 public final class GivingUp {
     private static final Logger LOG = LoggerFactory.getLogger(GivingUp.class);
-    private static final long RETRY_NANOS_MIN = TimeUnit.SECONDS.toNanos(2);
+    private static final long RETRY_NANOS_MIN = TimeUnit.MILLISECONDS.toNanos(250);
     private static final long RETRY_NANOS_MAX = TimeUnit.SECONDS.toNanos(30);
     private static final long LOOK_NANOS = TimeUnit.MINUTES.toNanos(10);
     private static final long WRITES_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
@@ -43,6 +44,7 @@ public final class GivingUp {
     private final RepairSeams seams;
     private final RepairHistory history;
     private final Runnable onNothingLeft;
+    private final Runnable onDropEnded;
     private final Job job;
     /** What was handed over and is still stored. */
     private final BitSet handed = new BitSet();
@@ -81,11 +83,12 @@ public final class GivingUp {
 
     /**
      * @param onNothingLeft told in the background, whenever a look found nothing that is to be given up
+     * @param onDropEnded told in the background when {@link #makeWay} is to be called again
      */
-    public GivingUp(RepairSeams seams, RepairHistory history, Runnable onNothingLeft) {
+    public GivingUp(RepairSeams seams, RepairHistory history, Runnable onNothingLeft, Runnable onDropEnded) {
         this.seams = seams;
         this.history = history;
-
+        this.onDropEnded = onDropEnded;
         this.onNothingLeft = onNothingLeft;
         this.job = seams.jobs().add("giving up partitions", this::pass);
     }
@@ -162,8 +165,12 @@ public final class GivingUp {
                     ? List.of()
                     : MapExchange.contradicted(seams);
             aside.forEach(map -> seams.engine().droppedMaps().revoke(map));
+            BitSet unoffered = (BitSet) toHand.clone();
+            unoffered.andNot(offers.partitions);
+            HandOverCheck check =
+                    new HandOverCheck(seams, origin() == HandOver.Origin.THIS_RING ? unoffered : new BitSet());
             for (int partition : toHand.stream().toArray()) {
-                String failure = handOver(partition, aside);
+                String failure = handOver(partition, check, aside);
                 obstacle = failure == null ? obstacle : "partition " + partition + ": " + failure;
             }
             dropped = !found.isEmpty() && drop();
@@ -225,10 +232,10 @@ public final class GivingUp {
     }
 
     /** The living replicas get a partition at once, and all get it when all live. Returns why it must stay, or null. */
-    private @Nullable String handOver(int partition, List<MapDescriptor> aside) {
+    private @Nullable String handOver(int partition, HandOverCheck check, List<MapDescriptor> aside) {
         NodeId absent = absentReplica(partition);
         HandOver.Result result = absent == null || !offers.partitions.get(partition)
-                ? HandOver.run(seams, history, partition, origin(), aside)
+                ? check.resultOf(partition).orElseGet(() -> HandOver.run(seams, history, partition, origin(), aside))
                 : HandOver.Result.failed("member " + absent + " is not alive");
         if (result.withTheLiving()) {
             offers.partitions.set(partition);
@@ -276,6 +283,7 @@ public final class GivingUp {
             synchronized (this) {
                 dropping = false;
             }
+            onDropEnded.run();
         }
         dropped.stream().forEach(partition -> history.forget(partition, partition));
         LOG.info("The partitions {} were handed over and are dropped", dropped);

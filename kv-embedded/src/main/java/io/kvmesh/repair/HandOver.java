@@ -7,6 +7,7 @@ import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.KeySpan;
 import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.MapId;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.repair.CellTransfer.MovedCells;
 import io.kvmesh.repair.Comparison.Compared;
@@ -141,7 +142,7 @@ public final class HandOver {
             if (!seams.view().get().isReadFrom(partition, replicas)) {
                 throw new StoreException("partition " + partition + " got other replicas meanwhile");
             }
-            return new Result(moved.pushed, withheld, absent(), true);
+            return new Result(moved.pushed, withheld, absent(replicas, peers), true);
         } catch (KvException e) {
             return new Result(moved.pushed, withheld, e.getMessage());
         }
@@ -195,26 +196,32 @@ public final class HandOver {
         withheld += compared.withheld();
         undecided |= compared.undecided();
         // They make sure that what they have lasts, and that nobody fetches it; no time is stated.
-        boolean settled = seams.view().get().isSettled(partition);
-        Statement statement = new Statement(map.id(), partition, 0, settled ? replicas : List.of());
+        Statement statement = statement(seams.view().get(), map.id(), partition, replicas);
         compared.openings()
                 .forEach((peer, opening) ->
                         Question.demand(seams, peer, MerkleMessages.seal(statement, opening.generation())));
     }
 
+    /** What the replicas are asked to confirm. While the partition moves they only sync. */
+    static Statement statement(ClusterView view, MapId map, int partition, List<NodeId> replicas) {
+        return new Statement(map, partition, 0, view.isSettled(partition) ? replicas : List.of());
+    }
+
     /** Says who was not there; null if all were. */
-    private @Nullable String absent() {
+    static @Nullable String absent(List<NodeId> replicas, List<NodeId> peers) {
         List<NodeId> absent = new ArrayList<>(replicas);
         absent.removeAll(peers);
         return absent.isEmpty() ? null : "member " + absent.get(0) + " is not alive";
     }
 
     private void requireUnmoved() {
-        ClusterView view = seams.view().get();
-        RingState state = view.ringState();
-        boolean isFetched = state != null && state.phase() == RingState.Phase.STREAMING;
-        if (isFetched && !view.isSettled(partition)) {
+        if (isBeingFetched(seams.view().get(), partition)) {
             throw new StoreException("partition " + partition + " is moving");
         }
+    }
+
+    static boolean isBeingFetched(ClusterView view, int partition) {
+        RingState state = view.ringState();
+        return state != null && state.phase() == RingState.Phase.STREAMING && !view.isSettled(partition);
     }
 }

@@ -36,10 +36,14 @@ final class MerkleMessages {
     /** The protocol version that brought {@link MerkleKind#PUSH_UNCONFIRMED}. */
     static final int PERMITS_VERSION = 6;
 
+    /** The protocol version that brought {@link MerkleKind#SEAL_MANY}. */
+    static final int SEAL_MANY_VERSION = 6;
+
     static final int NODE_BYTES = 16;
     private static final int VERSION_BYTES = 16;
     private static final int ENTRY_BYTES_MIN = 4 + Key.PARTITION_BYTES + 1 + VERSION_BYTES + 8;
     private static final int TEXT_BYTES_MIN = 4;
+    private static final int STATEMENT_BYTES_MIN = 8 + 2 + 8 + 1;
     /** {@link ReplyStatus#WRITTEN}. */
     private static final int DONE = 0;
     /** {@link ReplyStatus#WRITTEN_BUT_OLDER}: what it was asked for is not done, and a text follows. */
@@ -149,6 +153,21 @@ final class MerkleMessages {
 
     static ByteWriter seal(Statement statement, long generation) {
         return putStatement(request(MerkleKind.SEAL), statement).putLong(generation);
+    }
+
+    static ByteWriter sealMany(List<Statement> statements, long generation) {
+        ByteWriter writer = request(MerkleKind.SEAL_MANY).putLong(generation).putInt(statements.size());
+        statements.forEach(statement -> putStatement(writer, statement));
+        return writer;
+    }
+
+    static List<Statement> readStatements(ByteReader from) {
+        int count = from.readCount(STATEMENT_BYTES_MIN);
+        List<Statement> statements = new ArrayList<>(count);
+        for (int i = 0; i < count; i++) {
+            statements.add(readStatement(from));
+        }
+        return statements;
     }
 
     static ByteWriter mark(Statement statement) {
@@ -427,7 +446,9 @@ final class MerkleMessages {
         /** Makes sure that what a briefing brought lasts. */
         BRIEFED(13),
         /** Takes over cells that no majority is known to have, and tells which of them need a permit. */
-        PUSH_UNCONFIRMED(14);
+        PUSH_UNCONFIRMED(14),
+        /** As {@link #SEAL}, for many partitions, all of which the member must hold. */
+        SEAL_MANY(15);
 
         private static final MerkleKind[] KINDS = values();
 

@@ -2,6 +2,7 @@ package io.kvmesh.repair;
 
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.OverloadedException;
+import io.kvmesh.api.StoreException;
 import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.codec.MalformedBytesException;
@@ -69,7 +70,7 @@ public final class MerkleService {
         Lane lane = switch (kind) {
             case OPEN, SEAL -> Lane.FLUSH;
             // A member that stops waits for these, and must not wait for a flush or a merge.
-            case RUNS, OFFER, PUSH, PUSH_UNCONFIRMED, BRIEFED -> Lane.READ;
+            case RUNS, OFFER, PUSH, PUSH_UNCONFIRMED, BRIEFED, SEAL_MANY -> Lane.READ;
             case HISTORY -> Lane.CONTROL;
             default -> Lane.COMPACT;
         };
@@ -91,13 +92,11 @@ public final class MerkleService {
                 case CELLS -> onCells(request, body);
                 case PUSH, PUSH_UNCONFIRMED -> onPush(request, kind, body);
                 case SEAL -> onSeal(request, body);
+                case SEAL_MANY -> onSealMany(request, body);
                 case MARK -> onMark(request, body);
-                case RUNS -> answer(request, SMALL_REPLY_BYTES, reply -> Briefing.answerRuns(seams, body, reply));
+                case RUNS -> answer(request, SMALL_REPLY_BYTES, reply -> KeyRuns.answerRuns(seams, body, reply));
                 case OFFER ->
-                    answer(
-                            request,
-                            SMALL_REPLY_BYTES,
-                            reply -> Briefing.answerOffer(seams, readMap(body), body, reply));
+                    answer(request, SMALL_REPLY_BYTES, reply -> KeyRuns.answerOffer(seams, readMap(body), body, reply));
                 case BRIEFED -> answer(request, SMALL_REPLY_BYTES, reply -> Briefing.answerBriefed(seams, body));
                 case MAPS -> onMaps(request);
                 case HISTORY -> onHistory(request, body);
@@ -224,6 +223,23 @@ public final class MerkleService {
         }
         seams.engine().sync();
         trees.forget(request.from(), statement.map(), statement.partition());
+        answer(request, SMALL_REPLY_BYTES, reply -> {});
+    }
+
+    private void onSealMany(InboundRequest request, ByteReader body) {
+        if (body.readLong() != seams.engine().generation()) {
+            throw new StoreException("it has restarted since the hand-over began");
+        }
+        for (Statement statement : MerkleMessages.readStatements(body)) {
+            int partition = requirePartition(statement.partition());
+            String objection = seams.view().get().holds(partition)
+                    ? objection(statement)
+                    : "it does not hold partition " + partition;
+            if (objection != null) {
+                throw new StoreException(objection);
+            }
+        }
+        seams.engine().sync();
         answer(request, SMALL_REPLY_BYTES, reply -> {});
     }
 

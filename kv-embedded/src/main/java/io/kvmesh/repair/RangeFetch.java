@@ -6,6 +6,7 @@ import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.KeySpan;
 import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.repair.RepairPlan.Leg;
 import io.kvmesh.replica.PageMessages;
@@ -14,7 +15,10 @@ import io.kvmesh.replica.PageMessages.Page;
 import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import io.kvmesh.storage.CellCursor;
 import io.kvmesh.transport.Verb;
+import java.util.BitSet;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
@@ -33,11 +37,13 @@ final class RangeFetch {
     private boolean settling;
     private boolean givingWay;
     private long sinceMicros = PageMessages.ALWAYS;
+    private @Nullable BitSet partitions;
     private int leg;
     /** From where on the leg is still to be asked for. */
     private @Nullable Key next;
 
     private long cells;
+    private long bytes;
 
     /**
      * @param epoch the state of the ring by which the sources were chosen
@@ -75,6 +81,17 @@ final class RangeFetch {
         return this;
     }
 
+    /** Only the keys of these partitions are wanted. All sources speak {@link PageMessages#PARTITIONS_VERSION}. */
+    RangeFetch only(BitSet newPartitions) {
+        partitions = newPartitions;
+        return this;
+    }
+
+    /** How many bytes the pages had. */
+    long bytes() {
+        return bytes;
+    }
+
     /** How many cells were stored, those that were here already included. */
     long cells() {
         return cells;
@@ -97,22 +114,14 @@ final class RangeFetch {
                 from == null ? asked.span() : new KeySpan(from, asked.span().to());
         long askedNanos = seams.clock().monotonicNanos();
         long activity = seams.engine().activity();
-        Page page = Question.ask(
-                seams,
-                asked.source(),
-                Verb.REPLICA_PAGE,
-                PageMessages.requestBytes(span, sinceMicros),
-                request -> PageMessages.putRequest(
-                        request, epoch, map, span, PageMessages.PAGE_BYTES_MAX, despiteLosses, sinceMicros),
-                (status, answer) -> read(status, answer, span));
+        Page page = ask(asked.source(), span);
         // Before the page is stored, which is activity itself.
         boolean isBusy = givingWay && seams.engine().activity() != activity;
-        seams.replica().inherit(span, page.horizonMicros());
-        if (settling && leg > 0) {
-            seams.settle(map.id(), inDoubt(span, page));
-        }
-        LocalWrites.write(seams, map.id(), page.cells());
+        PageMessages.partsOf(span, partitions).forEach(part -> seams.replica().inherit(part, page.horizonMicros()));
+        LocalWrites.write(seams, map.id(), settling && leg > 0 ? settleDifferences(span, page) : page.cells());
+        long pageBytes = bytesOf(page.cells());
         cells += page.cells().size();
+        bytes += pageBytes;
         if (page.more()) {
             next = KeySpan.after(page.cells().get(page.cells().size() - 1).key());
         } else {
@@ -120,33 +129,66 @@ final class RangeFetch {
             leg++;
         }
         // What it took to fetch and store the page is part of the time that it has to take.
-        long dueNanos = (long) (bytesOf(page.cells()) * (NANOS_PER_SECOND / bytesPerSecondMax));
+        long dueNanos = (long) (pageBytes * (NANOS_PER_SECOND / bytesPerSecondMax));
         if (isBusy) {
             seams.giveWay(seams.clock().monotonicNanos() - askedNanos);
         }
         seams.jobs().pause(askedNanos + dueNanos - seams.clock().monotonicNanos());
     }
 
-    /** The newer cell of each key in which a page differs from what is here, if that cell was computed. */
-    private List<KeyedCell> inDoubt(KeySpan span, Page page) {
+    private Page ask(NodeId source, KeySpan span) {
+        BitSet only = partitions;
+        return Question.ask(
+                seams,
+                source,
+                Verb.REPLICA_PAGE,
+                only == null ? PageMessages.requestBytes(span, sinceMicros) : PageMessages.requestBytesOf(span, only),
+                request -> {
+                    if (only == null) {
+                        PageMessages.putRequest(
+                                request, epoch, map, span, PageMessages.PAGE_BYTES_MAX, despiteLosses, sinceMicros);
+                    } else {
+                        PageMessages.putRequestOf(request, epoch, map, span, only);
+                    }
+                },
+                (status, answer) -> read(status, answer, span));
+    }
+
+    /**
+     * Settles each key in which a page differs from what is stored here, if the newer cell was computed.
+     *
+     * @return the cells of the page whose versions are not stored here
+     */
+    private List<KeyedCell> settleDifferences(KeySpan span, Page page) {
         TreeMap<Key, Cell> newer = new TreeMap<>();
         page.cells().forEach(each -> newer.put(each.key(), each.cell()));
-        Key end = page.more() ? KeySpan.after(newer.lastKey()) : span.to();
-        try (CellCursor here = seams.engine().scanDespiteLosses(map.id(), span.from(), end, PageMessages.ALWAYS)) {
-            while (here.next()) {
-                Cell theirs = newer.get(here.key());
-                int order = theirs == null ? 1 : here.version().compareTo(theirs.version());
-                if (order > 0 && !here.version().isPlain()) {
-                    newer.put(here.key(), here.cell());
-                } else if (order >= 0) {
-                    newer.remove(here.key());
+        Set<Key> equal = new HashSet<>();
+        KeySpan covered = page.more() ? KeySpan.closed(span.from(), newer.lastKey()) : span;
+        for (KeySpan part : PageMessages.partsOf(covered, partitions)) {
+            try (CellCursor here =
+                    seams.engine().scanDespiteLosses(map.id(), part.from(), part.to(), PageMessages.ALWAYS)) {
+                while (here.next()) {
+                    Key key = here.key();
+                    Cell theirs = newer.get(key);
+                    int order = theirs == null ? 1 : here.version().compareTo(theirs.version());
+                    if (order > 0 && !here.version().isPlain()) {
+                        newer.put(key, here.cell());
+                    } else if (order >= 0) {
+                        newer.remove(key);
+                    }
+                    if (order == 0 && !map.hasSiblings()) {
+                        equal.add(key);
+                    }
                 }
             }
         }
-        return newer.entrySet().stream()
-                .filter(each -> !each.getValue().version().isPlain())
-                .map(each -> new KeyedCell(each.getKey(), each.getValue()))
-                .toList();
+        seams.settle(
+                map.id(),
+                newer.entrySet().stream()
+                        .filter(each -> !each.getValue().version().isPlain())
+                        .map(each -> new KeyedCell(each.getKey(), each.getValue()))
+                        .toList());
+        return page.cells().stream().filter(each -> !equal.contains(each.key())).toList();
     }
 
     private static Page read(ReplyStatus status, ByteReader answer, KeySpan span) {

@@ -49,6 +49,12 @@ public record RepairSeams(
     /** How many bytes of records are read in one go: what else waits for the lane comes between. */
     static final long STEP_BYTES_MAX = 1L << 20;
 
+    /**
+     * So many bytes of a move of partitions are fetched, or checked for a hand-over, without giving way to callers. A
+     * small ring then changes within seconds, and the second quorum that each write needs meanwhile ends as soon.
+     */
+    static final long BURST_BYTES = 256L << 20;
+
     /** While callers are active, a job pauses for so many times what its step took. */
     static final int GIVE_WAY_STEPS = 2;
 

@@ -10,6 +10,7 @@ import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
 import java.util.ArrayList;
+import java.util.BitSet;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -24,6 +25,12 @@ public final class PageMessages {
     private static final int DESPITE_LOSSES = 2;
     /** Likewise: a stamp follows the number of bytes. */
     private static final int SINCE_FOLLOWS = 4;
+
+    /** Likewise: a set of partitions ends the request. */
+    private static final int PARTITIONS_FOLLOW = 8;
+
+    /** The protocol version from which a request may name partitions. */
+    public static final int PARTITIONS_VERSION = 6;
 
     /** Of all times. */
     public static final long ALWAYS = Long.MIN_VALUE;
@@ -73,25 +80,77 @@ public final class PageMessages {
             boolean despiteLosses,
             long sinceMicros) {
         ReplicaMessages.putHead(writer, epoch, map, span.from());
-        Key to = span.to();
+        putRest(writer, new RestOfRequest(span.to(), bytesMax, despiteLosses, sinceMicros, null));
+    }
+
+    /** The room that {@link #putRequestOf} needs. */
+    public static int requestBytesOf(KeySpan span, BitSet partitions) {
+        return requestBytes(span, ALWAYS) + Integer.BYTES + (partitions.length() + Byte.SIZE - 1) / Byte.SIZE;
+    }
+
+    /** Asks for a full page of those keys of a span that lie in some partitions. */
+    public static void putRequestOf(
+            ByteWriter writer, RingEpoch epoch, MapDescriptor map, KeySpan span, BitSet partitions) {
+        ReplicaMessages.putHead(writer, epoch, map, span.from());
+        putRest(writer, new RestOfRequest(span.to(), PAGE_BYTES_MAX, false, ALWAYS, partitions));
+    }
+
+    private static void putRest(ByteWriter writer, RestOfRequest rest) {
+        Key to = rest.to();
+        BitSet partitions = rest.partitions();
         writer.putByte((to == null ? OPEN_END : END_FOLLOWS)
-                + (despiteLosses ? DESPITE_LOSSES : 0)
-                + (sinceMicros == ALWAYS ? 0 : SINCE_FOLLOWS));
+                + (rest.despiteLosses() ? DESPITE_LOSSES : 0)
+                + (rest.sinceMicros() == ALWAYS ? 0 : SINCE_FOLLOWS)
+                + (partitions == null ? 0 : PARTITIONS_FOLLOW));
         if (to != null) {
             writer.putSizedBytes(to.bytes());
         }
-        writer.putInt(bytesMax);
-        if (sinceMicros != ALWAYS) {
-            writer.putLong(sinceMicros);
+        writer.putInt(rest.bytesMax());
+        if (rest.sinceMicros() != ALWAYS) {
+            writer.putLong(rest.sinceMicros());
+        }
+        if (partitions != null) {
+            writer.putSizedBytes(partitions.toByteArray());
         }
     }
 
-    /** What follows the first key in a request. */
-    record RestOfRequest(@Nullable Key to, int bytesMax, boolean despiteLosses, long sinceMicros) {}
+    /**
+     * What follows the first key in a request.
+     *
+     * @param partitions null for all of the span; never changed
+     */
+    record RestOfRequest(
+            @Nullable Key to,
+            int bytesMax,
+            boolean despiteLosses,
+            long sinceMicros,
+            @Nullable BitSet partitions) {}
+
+    /**
+     * The parts of a span that lie in some partitions, in ascending order.
+     *
+     * @param partitions null for the whole span
+     */
+    public static List<KeySpan> partsOf(KeySpan span, @Nullable BitSet partitions) {
+        if (partitions == null) {
+            return List.of(span);
+        }
+        List<KeySpan> parts = new ArrayList<>();
+        int first = partitions.nextSetBit(span.from().partition());
+        while (first >= 0) {
+            int end = partitions.nextClearBit(first);
+            KeySpan adjacent = KeySpan.ofPartitions(first, end - 1);
+            if (adjacent.overlaps(span)) {
+                parts.add(adjacent.and(span));
+            }
+            first = partitions.nextSetBit(end);
+        }
+        return parts;
+    }
 
     static RestOfRequest readRest(Key from, ByteReader reader) {
         int kind = reader.readUnsignedByte();
-        if (kind > END_FOLLOWS + DESPITE_LOSSES + SINCE_FOLLOWS) {
+        if (kind > END_FOLLOWS + DESPITE_LOSSES + SINCE_FOLLOWS + PARTITIONS_FOLLOW) {
             throw new MalformedBytesException("unknown kind " + kind + " of end of a span");
         }
         Key to = kind % DESPITE_LOSSES == OPEN_END ? null : readKey(reader);
@@ -104,7 +163,12 @@ public final class PageMessages {
                     "a page of " + bytesMax + " bytes was asked for; 1 to " + PAGE_BYTES_MAX + " are allowed");
         }
         boolean despiteLosses = (kind & DESPITE_LOSSES) != 0;
-        return new RestOfRequest(to, bytesMax, despiteLosses, kind < SINCE_FOLLOWS ? ALWAYS : reader.readLong());
+        long sinceMicros = (kind & SINCE_FOLLOWS) == 0 ? ALWAYS : reader.readLong();
+        BitSet partitions = (kind & PARTITIONS_FOLLOW) == 0 ? null : BitSet.valueOf(reader.readSizedBytes());
+        if (partitions != null && partitions.length() > KeySpan.PARTITIONS_MAX) {
+            throw new MalformedBytesException("there is no partition " + (partitions.length() - 1));
+        }
+        return new RestOfRequest(to, bytesMax, despiteLosses, sinceMicros, partitions);
     }
 
     /** What a record takes in a page at most. */

@@ -105,35 +105,39 @@ public final class PageService {
         if (request.isExpired() || !isAdmitted(request, head, rest) || !Replies.isKnown(engine, request, head.of())) {
             return;
         }
+        List<KeySpan> parts = PageMessages.partsOf(new KeySpan(head.key(), rest.to()), rest.partitions());
         List<KeyedCell> cells = new ArrayList<>();
         int bytes = 0;
         boolean more = false;
-        try (CellCursor cursor = scan(head, rest)) {
-            while (!more && cursor.next()) {
-                if (bytes < rest.bytesMax()) {
-                    KeyedCell record = new KeyedCell(cursor.key(), cursor.cell());
-                    cells.add(record);
-                    bytes += PageMessages.recordBytes(record);
-                } else {
-                    more = true;
+        for (int part = 0; part < parts.size() && !more; part++) {
+            try (CellCursor cursor = scan(head, parts.get(part), rest)) {
+                while (!more && cursor.next()) {
+                    if (bytes < rest.bytesMax()) {
+                        KeyedCell record = new KeyedCell(cursor.key(), cursor.cell());
+                        cells.add(record);
+                        bytes += PageMessages.recordBytes(record);
+                    } else {
+                        more = true;
+                    }
                 }
+            } catch (KvException e) {
+                Replies.refuse(request, e);
+                return;
             }
-        } catch (KvException e) {
-            Replies.refuse(request, e);
-            return;
         }
         if (isAdmitted(request, head, rest)) {
             ByteWriter reply = request.newReply(Replies.SMALL_BYTES + bytes);
-            long horizonMicros = replica.horizonMicros(new KeySpan(head.key(), rest.to()));
+            long horizonMicros =
+                    parts.stream().mapToLong(replica::horizonMicros).max().orElse(Long.MIN_VALUE);
             PageMessages.putPage(reply, new Page(cells, more, horizonMicros));
             request.reply(reply);
         }
     }
 
-    private CellCursor scan(Head head, RestOfRequest rest) {
+    private CellCursor scan(Head head, KeySpan span, RestOfRequest rest) {
         return rest.despiteLosses() || rest.sinceMicros() != PageMessages.ALWAYS
-                ? engine.scanDespiteLosses(head.map(), head.key(), rest.to(), rest.sinceMicros())
-                : engine.scan(head.map(), head.key(), rest.to());
+                ? engine.scanDespiteLosses(head.map(), span.from(), span.to(), rest.sinceMicros())
+                : engine.scan(head.map(), span.from(), span.to());
     }
 
     /** Whether the page can be read now; if not, the request is answered so. */

@@ -122,7 +122,7 @@ class KvConfigTest {
     @Test
     void partitionsAreFetchedAtABoundedRate() {
         KvConfig.Builder builder = KvConfig.builder().directory(DIRECTORY);
-        assertThat(builder.build().streamBytesPerSecond()).isEqualTo(16L << 20);
+        assertThat(builder.build().streamBytesPerSecond()).isEqualTo(128L << 20);
         assertThat(builder.streamBytesPerSecond(1_024).build().streamBytesPerSecond())
                 .isEqualTo(1_024);
         for (long wrong : new long[] {0, 1_023, (1L << 40) + 1}) {

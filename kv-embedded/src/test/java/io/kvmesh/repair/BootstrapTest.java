@@ -104,6 +104,6 @@ class BootstrapTest {
                 usual.jobs(),
                 usual.settler(),
                 usual.permits());
-        return new Bootstrap(seams, 1 << 20, action -> {}, change -> {});
+        return new Bootstrap(seams, 1 << 20, action -> {}, change -> {}, () -> {});
     }
 }

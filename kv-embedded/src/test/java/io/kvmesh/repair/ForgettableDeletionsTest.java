@@ -35,7 +35,7 @@ class ForgettableDeletionsTest {
     }
 
     private static GivingUp givingUp(RepairMesh.Member member) {
-        GivingUp givingUp = new GivingUp(member.seams, member.history, () -> {});
+        GivingUp givingUp = new GivingUp(member.seams, member.history, () -> {}, () -> {});
         member.engine.repairedUntil(new ForgettableDeletions(member.history, member::view, givingUp::isNothingLeft));
         return givingUp;
     }

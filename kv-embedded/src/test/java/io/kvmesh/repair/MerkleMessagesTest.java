@@ -160,7 +160,7 @@ class MerkleMessagesTest {
 
     @Test
     void unreasonableMessagesAreRefused() {
-        assertRefused(() -> MerkleMessages.readKind(hex("0f")), "unknown kind 15");
+        assertRefused(() -> MerkleMessages.readKind(hex("10")), "unknown kind 16");
         assertRefused(() -> readRefusal(hex("02")), "status UNKNOWN_MAP of a comparison");
         assertRefused(() -> MerkleMessages.readLevels(hex("05")), "5 levels is over the limit of 4");
         assertRefused(() -> MerkleMessages.readNodes(hex("0000"), 1), "the children of 0 nodes");

@@ -17,6 +17,7 @@ import io.kvmesh.replica.PageMessages.KeyedCell;
 import io.kvmesh.replica.PageMessages.Page;
 import io.kvmesh.replica.PageMessages.RestOfRequest;
 import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
+import java.util.BitSet;
 import java.util.HexFormat;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -67,7 +68,7 @@ class PageMessagesTest {
         assertThat(asked.epoch()).isEqualTo(EPOCH);
         Key from = asked.key();
         assertThat(PageMessages.readRest(from, reader))
-                .isEqualTo(new RestOfRequest(null, PageMessages.PAGE_BYTES_MAX, true, 7));
+                .isEqualTo(new RestOfRequest(null, PageMessages.PAGE_BYTES_MAX, true, 7, null));
     }
 
     @Test
@@ -82,9 +83,23 @@ class PageMessagesTest {
     }
 
     @Test
+    void aRequestForSomePartitionsEndsWithTheirSet() {
+        BitSet partitions = BitSet.valueOf(new long[] {0b10_0000_0110});
+        KeySpan span = new KeySpan(Key.of(2, new byte[] {7}), null);
+        ByteWriter writer = new ByteWriter(64);
+        PageMessages.putRequestOf(writer, EPOCH, MAP, span, partitions);
+
+        assertThat(HexFormat.of().formatHex(writer.toBytes())).endsWith("08" + "00040000" + "00000002" + "0602");
+        assertThat(writer.length()).isEqualTo(PageMessages.requestBytesOf(span, partitions));
+        assertThat(PageMessages.partsOf(span, partitions))
+                .containsExactly(new KeySpan(span.from(), Key.of(3, new byte[0])), KeySpan.ofPartitions(9, 9));
+    }
+
+    @Test
     void unreasonableRequestsAreRefused() {
         assertRefused("01" + "00000003" + "00a175" + "00000001", "cannot end before its first key");
-        assertRefused("08", "unknown kind 8");
+        assertRefused("10", "unknown kind 16");
+        assertRefused("08" + "00000001" + "00002001" + "00".repeat(8_192) + "01", "there is no partition 65536");
         assertRefused("01" + "00000001" + "00", "has no partition");
         assertRefused("00" + "00000000", "1 to 262144 are allowed");
         assertRefused("00" + "00040001", "a page of 262145 bytes was asked for");

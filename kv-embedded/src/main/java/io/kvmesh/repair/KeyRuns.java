@@ -1,0 +1,161 @@
+package io.kvmesh.repair;
+
+import io.kvmesh.codec.ByteReader;
+import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.codec.MalformedBytesException;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.KeySpan;
+import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.MapId;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.Version;
+import io.kvmesh.repair.MerkleMessages.MerkleKind;
+import io.kvmesh.replica.ReplicaMessages;
+import io.kvmesh.storage.CellCursor;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.BitSet;
+import java.util.List;
+import java.util.TreeMap;
+import java.util.function.Function;
+
+/**
+ * Finds the cells of this member that another one lacks, with one round trip for thousands of keys. Stateless; for
+ * jobs, but for the methods that answer.
+ *
+ * <ol>
+ *   <li>This member cuts its keys into runs, and sends a hash of the keys and versions in each.
+ *   <li>Of a run in which the other member differs it offers keys and versions, and is told which of them are lacking.
+ * </ol>
+ */
+final class KeyRuns {
+    private static final int RUN_KEYS_MAX = 128;
+    private static final int RUN_KEY_BYTES_MAX = 16 << 10;
+    private static final int RUNS_MAX = 64;
+    /** Of keys and values. The other member reads as much for one answer. */
+    private static final long STEP_BYTES_MAX = 4 * RepairSeams.STEP_BYTES_MAX;
+
+    private KeyRuns() {}
+
+    /** Keys that follow each other within one span. */
+    static final class Run {
+        final TreeMap<Key, Version> versions = new TreeMap<>();
+        long valueBytes;
+        int keyBytes;
+        private long hash;
+
+        private boolean isFull() {
+            return versions.size() == RUN_KEYS_MAX || keyBytes >= RUN_KEY_BYTES_MAX;
+        }
+    }
+
+    /** As many runs as one request takes. Their keys are removed from the spans that are left. */
+    static List<Run> read(ArrayDeque<KeySpan> left, Function<KeySpan, CellCursor> scan) {
+        List<Run> runs = new ArrayList<>();
+        long bytes = 0;
+        long keyBytes = 0;
+        for (KeySpan span = left.poll(); span != null; span = left.poll()) {
+            Run run = null;
+            try (CellCursor cursor = scan.apply(span)) {
+                while (cursor.next()) {
+                    Key key = cursor.key();
+                    if (runs.size() == RUNS_MAX
+                            || bytes >= STEP_BYTES_MAX
+                            || keyBytes >= MerkleMessages.PAGE_BYTES_MAX) {
+                        left.addFirst(new KeySpan(key, span.to()));
+                        return runs;
+                    }
+                    if (run == null || run.isFull()) {
+                        run = new Run();
+                        runs.add(run);
+                    }
+                    run.versions.put(key, cursor.version());
+                    run.hash += cursor.hash();
+                    run.keyBytes += key.length();
+                    run.valueBytes += cursor.record().valueLength();
+                    keyBytes += key.length();
+                    bytes += cursor.record().valueLength();
+                }
+            }
+        }
+        return runs;
+    }
+
+    /**
+     * The runs in which another member has other keys or versions.
+     *
+     * @param sinceMicros the timestamp from which the runs were read
+     */
+    static List<Run> differing(
+            RepairSeams seams,
+            NodeId peer,
+            Question.Patience retries,
+            MapDescriptor map,
+            List<Run> runs,
+            long sinceMicros) {
+        if (runs.isEmpty()) {
+            return runs;
+        }
+        ByteWriter question = MerkleMessages.request(MerkleKind.RUNS);
+        ReplicaMessages.putDescriptor(question, map);
+        question.putLong(sinceMicros).putByte(runs.size());
+        for (Run run : runs) {
+            question.putSizedBytes(run.versions.firstKey().bytes())
+                    .putSizedBytes(run.versions.lastKey().bytes())
+                    .putLong(run.hash);
+        }
+        return askWhich(seams, peer, retries, question, runs);
+    }
+
+    static void answerRuns(RepairSeams seams, ByteReader question, ByteWriter answer) {
+        MapDescriptor map = ReplicaMessages.readDescriptor(question);
+        seams.engine().createMap(map);
+        long sinceMicros = question.readLong();
+        int count = question.readUnsignedByte();
+        BitSet differing = new BitSet();
+        for (int i = 0; i < count; i++) {
+            Key first = MerkleMessages.readKey(question);
+            Key last = MerkleMessages.readKey(question);
+            if (first.compareTo(last) > 0) {
+                throw new MalformedBytesException("a run from " + first + " cannot end at " + last);
+            }
+            long hash = 0;
+            try (CellCursor cursor =
+                    seams.engine().scanDespiteLosses(map.id(), first, KeySpan.after(last), sinceMicros)) {
+                for (int keys = 0; keys < RUN_KEYS_MAX && cursor.next(); keys++) {
+                    hash += cursor.hash();
+                }
+            }
+            differing.set(i, hash != question.readLong());
+        }
+        answer.putSizedBytes(differing.toByteArray());
+    }
+
+    /** The keys of a run for which another member has no cell or an older one; with siblings, any other one. */
+    static List<Key> lacking(RepairSeams seams, NodeId peer, Question.Patience retries, MapId map, Run run) {
+        ByteWriter question =
+                MerkleMessages.request(MerkleKind.OFFER).putLong(map.value()).putByte(run.versions.size());
+        run.versions.forEach(
+                (key, version) -> ReplicaMessages.putVersion(question.putSizedBytes(key.bytes()), version));
+        return askWhich(seams, peer, retries, question, List.copyOf(run.versions.keySet()));
+    }
+
+    static void answerOffer(RepairSeams seams, MapId map, ByteReader question, ByteWriter answer) {
+        int count = question.readUnsignedByte();
+        boolean hasSiblings = RepairSeams.hasSiblings(seams.engine(), map);
+        BitSet wanted = new BitSet();
+        for (int i = 0; i < count; i++) {
+            Version own = seams.engine().readVersion(map, MerkleMessages.readKey(question));
+            Version offered = ReplicaMessages.readVersion(question);
+            wanted.set(i, own == null || (hasSiblings ? !offered.equals(own) : offered.isNewerThan(own)));
+        }
+        answer.putSizedBytes(wanted.toByteArray());
+    }
+
+    private static <T> List<T> askWhich(
+            RepairSeams seams, NodeId peer, Question.Patience retries, ByteWriter question, List<T> among) {
+        BitSet chosen =
+                Question.compare(seams, peer, retries, question, answer -> BitSet.valueOf(answer.readSizedBytes()));
+        return chosen.get(0, among.size()).stream().mapToObj(among::get).toList();
+    }
+}
