@@ -17,17 +17,19 @@ import io.kvmesh.api.SiblingMap;
 import io.kvmesh.api.SplitKey;
 import io.kvmesh.api.TypeRef;
 import io.kvmesh.http.HttpApi;
+import io.kvmesh.node.ConfigResolution;
 import io.kvmesh.node.Environment;
 import io.kvmesh.node.Node;
 import io.kvmesh.node.NodeCopies;
 import io.kvmesh.node.ProductionEnvironment;
+import io.kvmesh.node.TemporaryDirectory;
 import java.net.URI;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.function.Supplier;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -50,9 +52,15 @@ public final class KvStore implements AutoCloseable {
     /** Null in a store that serves no HTTP. */
     private final @Nullable HttpApi http;
 
-    private KvStore(Node node, @Nullable HttpApi http) {
+    /** Null in a store whose directory stays. */
+    private final @Nullable TemporaryDirectory temporary;
+
+    private final AtomicBoolean closing = new AtomicBoolean();
+
+    private KvStore(Node node, @Nullable HttpApi http, @Nullable TemporaryDirectory temporary) {
         this.node = node;
         this.http = http;
+        this.temporary = temporary;
     }
 
     /**
@@ -66,6 +74,11 @@ public final class KvStore implements AutoCloseable {
         return builder().directory(directory).open();
     }
 
+    /** Opens a standalone store in a new directory, which {@link #close()} deletes. For tests. */
+    public static KvStore temporary() {
+        return builder().temporary().open();
+    }
+
     /** Collects settings for a store. */
     public static Builder builder() {
         return new Builder();
@@ -73,23 +86,33 @@ public final class KvStore implements AutoCloseable {
 
     /** Opens a store with a configuration that was built before. */
     public static KvStore open(KvConfig config) {
-        return open(config, () -> ProductionEnvironment.create(config));
+        return ConfigResolution.atFreePort(config, bound -> open(bound, ProductionEnvironment.create(bound)));
     }
 
     /** Opens a store in another environment. For test kits: the simulator runs whole clusters through this. */
     public static KvStore open(KvConfig config, Environment environment) {
-        return open(config, () -> environment);
+        KvConfig resolved = ConfigResolution.withSecrets(config, environment);
+        if (!config.temporary()) {
+            return open(resolved, environment, null);
+        }
+        TemporaryDirectory temporary = TemporaryDirectory.create(environment, config.directory());
+        try {
+            return open(resolved.toBuilder().directory(temporary.path()).build(), environment, temporary);
+        } catch (RuntimeException e) {
+            temporary.close();
+            throw e;
+        }
     }
 
-    private static KvStore open(KvConfig config, Supplier<Environment> environment) {
+    private static KvStore open(KvConfig config, Environment environment, @Nullable TemporaryDirectory temporary) {
         if (config.http().isEmpty()) {
-            return new KvStore(Node.open(config, environment.get()), null);
+            return new KvStore(Node.open(config, environment), null, temporary);
         }
         HttpApi http = HttpApi.listen(config);
         try {
-            Node node = Node.open(config, environment.get());
+            Node node = Node.open(config, environment);
             http.serve(node);
-            return new KvStore(node, http);
+            return new KvStore(node, http, temporary);
         } catch (RuntimeException | Error e) {
             http.close();
             throw e;
@@ -288,7 +311,8 @@ public final class KvStore implements AutoCloseable {
 
     /**
      * Says goodbye to the other members, brings everything to the disk and releases the directory. The member keeps its
-     * place in the ring, which {@link Admin#leave} gives up. Idempotent.
+     * place in the ring, which {@link Admin#leave} gives up. An ephemeral or temporary member leaves the ring instead,
+     * and a temporary directory is deleted. Idempotent.
      *
      * <p>If the others would be left without a quorum, it first settles that they go on without this member. It waits
      * 2 s at most for their agreement, and 20 s in all where it has to bring them what they lack. Then it closes in
@@ -304,6 +328,17 @@ public final class KvStore implements AutoCloseable {
      */
     @Override
     public void close() {
+        if (temporary == null) {
+            closeStore();
+        } else if (closing.compareAndSet(false, true)) {
+            // A second caller must not delete the files while the first one still hands their keys over.
+            try (temporary) {
+                closeStore();
+            }
+        }
+    }
+
+    private void closeStore() {
         if (http == null) {
             node.close();
             return;

@@ -3,13 +3,10 @@ package io.kvmesh.api;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collection;
-import java.util.Collections;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Optional;
 import java.util.SortedMap;
-import java.util.TreeMap;
 import java.util.function.Supplier;
 import javax.net.ssl.SSLContext;
 
@@ -27,139 +24,56 @@ public final class KvConfig {
     /** See {@link KvSettings#goOnAloneAfter}. */
     public static final Duration GO_ON_ALONE_AFTER_DEFAULT = Duration.ofSeconds(30);
 
+    /** The port of a member that has neither {@link KvSettings#bind} nor a seed that names one. */
+    public static final int PORT_DEFAULT = 7_800;
+
     static final int DATA_CENTERS_MAX = 64;
-    static final double WEIGHT_MIN = 0.01;
-    static final double WEIGHT_MAX = 100;
-    static final int PARTITIONS_MAX = 65_536;
-    static final long STREAM_BYTES_PER_SECOND_MIN = 1_024;
-    static final long STREAM_BYTES_PER_SECOND_MAX = 1L << 40;
-    static final int VNODES_MAX = 4_096;
-    static final int MEMBERS_MAX = 10_000;
-    static final int KEY_BYTES_LIMIT = 64 * 1024;
-    static final int VALUE_BYTES_LIMIT = 8 * 1024 * 1024;
-    /** An upper bound of what a stored record takes beyond its key and value. */
-    static final int RECORD_OVERHEAD_BYTES = 128;
 
-    private final Path directory;
-    private final boolean temporary;
-    private final boolean ephemeral;
-    private final boolean dataless;
-    private final String cluster;
-    private final Optional<String> bindHost;
-    private final int bindPort;
-    private final Optional<String> advertisedHost;
-    private final int advertisedPort;
-    private final Optional<SSLContext> tls;
-    private final List<String> sharedSecret;
+    private static final Duration EPHEMERAL_GC_GRACE = Duration.ofHours(1);
+    private static final Duration EPHEMERAL_HINT_WINDOW = Duration.ofMinutes(10);
+
+    /** A copy that is never changed. */
+    private final KvSettings<?> settings;
+
+    private final SettingValues values;
+    private final List<HostAndPort> binds;
     private final Optional<HttpConfig> http;
-    private final boolean metrics;
-    private final AlertLimits alertLimits;
-    private final List<String> seeds;
-    private final List<Supplier<? extends Collection<String>>> seedSuppliers;
-    private final int expectMembers;
-    private final int replicationFactor;
-    private final SortedMap<String, Integer> replication;
-    private final String dataCenter;
-    private final String rack;
-    private final double weight;
-    private final int partitions;
-    private final int vnodes;
-    private final ConsistencyLevel readConsistency;
-    private final ConsistencyLevel writeConsistency;
-    private final Durability durability;
-    private final Duration syncInterval;
-    private final Duration operationTimeout;
-    private final Optional<Duration> speculativeDelay;
-    private final Duration joinTimeout;
-    private final Duration gossipInterval;
-    private final double suspicionThreshold;
-    private final int keyBytesMax;
-    private final int valueBytesMax;
-    private final long memtableBytes;
-    private final Duration gcGrace;
-    private final Duration hintWindow;
-    private final boolean sloppyQuorum;
-    private final Duration removeAfter;
-    private final Optional<Duration> goOnAloneAfter;
-    private final Optional<TieBreaker> tieBreaker;
-    private final Optional<String> replaces;
-    private final Duration repairInterval;
-    private final long streamBytesPerSecond;
-    private final long compactionBytesPerSecond;
-    private final int logSegmentBytes;
-    private final int blockBytes;
-    private final long blockCacheBytes;
-    private final long cacheBytes;
-    private final Duration readLease;
-    private final boolean openDamaged;
-    private final int inFlightPerPeerMax;
-    private final long inFlightBytesPerPeerMax;
-    private final List<Class<?>> registeredTypes;
-    private final Map<Class<?>, List<String>> formerNames;
 
-    KvConfig(KvSettings<?> settings) {
-        directory = Objects.requireNonNull(settings.directory, "directory");
-        temporary = settings.temporary;
-        ephemeral = settings.ephemeral;
-        dataless = settings.dataless;
-        cluster = settings.cluster;
-        bindHost = Optional.ofNullable(settings.bindHost);
-        bindPort = settings.bindPort;
-        advertisedHost = Optional.ofNullable(settings.advertisedHost);
-        advertisedPort = settings.advertisedPort;
-        tls = Optional.ofNullable(settings.tls);
-        sharedSecret = settings.sharedSecret;
-        http = Optional.ofNullable(settings.httpHost)
-                .map(host -> new HttpConfig(
-                        host,
-                        settings.httpPort,
+    KvConfig(KvSettings<?> checked) {
+        settings = checked.copy();
+        values = settings.values;
+        binds = DefaultBind.candidates(settings);
+        http = values.given(Settings.HTTP)
+                .map(address -> new HttpConfig(
+                        address.host(),
+                        address.port(),
                         Optional.ofNullable(settings.httpTls),
-                        settings.httpTokens,
-                        settings.httpLimits));
-        metrics = settings.metrics || http.isPresent();
-        alertLimits = settings.alertLimits;
-        seeds = List.copyOf(settings.seeds);
-        seedSuppliers = List.copyOf(settings.seedSuppliers);
-        expectMembers = settings.expectMembers;
-        replicationFactor = settings.replicationFactor;
-        replication = Collections.unmodifiableSortedMap(new TreeMap<>(settings.replication));
-        dataCenter = settings.dataCenter;
-        rack = settings.rack;
-        weight = settings.weight;
-        partitions = settings.partitions;
-        vnodes = settings.vnodes;
-        readConsistency = settings.readConsistency;
-        writeConsistency = settings.writeConsistency;
-        durability = settings.durability;
-        syncInterval = settings.syncInterval;
-        operationTimeout = settings.operationTimeout;
-        speculativeDelay = Optional.ofNullable(settings.speculativeDelay);
-        joinTimeout = settings.joinTimeout;
-        gossipInterval = settings.gossipInterval;
-        suspicionThreshold = settings.suspicionThreshold;
-        keyBytesMax = settings.keyBytesMax;
-        valueBytesMax = settings.valueBytesMax;
-        memtableBytes = settings.memtableBytes;
-        gcGrace = settings.gcGrace.orElse(ephemeral ? Duration.ofHours(1) : Duration.ofDays(10));
-        hintWindow = settings.hintWindow.orElse(ephemeral ? Duration.ofMinutes(10) : Duration.ofHours(3));
-        sloppyQuorum = settings.sloppyQuorum;
-        removeAfter = settings.removeAfter;
-        goOnAloneAfter = settings.goOnAloneAfter;
-        tieBreaker = Optional.ofNullable(settings.tieBreaker);
-        replaces = Optional.ofNullable(settings.replaces);
-        repairInterval = settings.repairInterval;
-        streamBytesPerSecond = settings.streamBytesPerSecond;
-        compactionBytesPerSecond = settings.compactionBytesPerSecond;
-        logSegmentBytes = settings.logSegmentBytes;
-        blockBytes = settings.blockBytes;
-        blockCacheBytes = settings.blockCacheBytes;
-        cacheBytes = settings.cacheBytes;
-        readLease = settings.readLease;
-        openDamaged = settings.openDamaged;
-        inFlightPerPeerMax = settings.inFlightPerPeerMax;
-        inFlightBytesPerPeerMax = settings.inFlightBytesPerPeerMax;
-        registeredTypes = List.copyOf(settings.registeredTypes);
-        formerNames = Map.copyOf(settings.formerNames);
+                        values.given(Settings.HTTP_TOKENS).orElse(List.of()),
+                        httpLimitsOf(values)));
+    }
+
+    static HttpLimits httpLimitsOf(SettingValues values) {
+        return new HttpLimits(
+                values.get(Settings.HTTP_HEAD_BYTES),
+                values.get(Settings.HTTP_BODY_BYTES),
+                values.get(Settings.HTTP_MEMORY_BYTES),
+                values.get(Settings.HTTP_CONNECTIONS),
+                values.get(Settings.HTTP_THREADS),
+                values.get(Settings.HTTP_TIMEOUT),
+                values.get(Settings.HTTP_IDLE_TIMEOUT));
+    }
+
+    static AlertLimits alertLimitsOf(SettingValues values) {
+        return new AlertLimits(
+                values.get(Settings.ALERT_P99),
+                values.get(Settings.ALERT_DISK_SHARE),
+                values.get(Settings.ALERT_UNREACHABLE),
+                values.get(Settings.ALERT_COMPACTION_PENDING_BYTES));
+    }
+
+    /** Returns a builder that begins with the settings of this configuration. */
+    public Builder toBuilder() {
+        return settings.copy();
     }
 
     public static Builder builder() {
@@ -185,56 +99,82 @@ public final class KvConfig {
         }
     }
 
+    /** The directory of the store. If that is {@link #temporary()}, the one in which {@code open} creates it. */
     public Path directory() {
-        return directory;
+        return values.given(Settings.DIRECTORY).orElseGet(() -> Path.of(System.getProperty("java.io.tmpdir")));
+    }
+
+    /** Whether {@code open} creates a new directory, and {@code close} deletes it. */
+    public boolean temporary() {
+        return values.get(Settings.TEMPORARY) || dataless() || (ephemeral() && !values.has(Settings.DIRECTORY));
     }
 
     /** See {@link KvSettings#ephemeral}. */
     public boolean ephemeral() {
-        return ephemeral;
+        return values.get(Settings.EPHEMERAL);
     }
 
     /** See {@link KvSettings#dataless}. */
     public boolean dataless() {
-        return dataless;
+        return values.get(Settings.DATALESS);
     }
 
     /** Whether {@code close} takes this member out of the ring, because its directory will not be opened again. */
     public boolean leavesOnClose() {
-        return (ephemeral || temporary) && !dataless;
+        return (ephemeral() || temporary()) && !dataless();
     }
 
     public String cluster() {
-        return cluster;
+        return values.get(Settings.CLUSTER);
     }
 
     /** Where to listen; empty for a store that opens no socket. */
     public Optional<String> bindHost() {
-        return bindHost;
+        return binds.stream().findFirst().map(HostAndPort::host);
     }
 
     public int bindPort() {
-        return bindPort;
+        return binds.isEmpty() ? 0 : binds.get(0).port();
+    }
+
+    /** Where to listen, in turn, if the port is in use: {@code host:port}. Empty if {@code bind} was called. */
+    public List<String> bindFallbacks() {
+        return binds.stream().skip(1).map(HostAndPort::toString).toList();
     }
 
     /** The host that others dial; empty if that follows from where this member listens. */
     public Optional<String> advertisedHost() {
-        return advertisedHost;
+        return values.given(Settings.ADVERTISE).map(HostAndPort::host);
     }
 
     /** The port that others dial, or 0 for the one on which this member listens. */
     public int advertisedPort() {
-        return advertisedPort;
+        return values.given(Settings.ADVERTISE).map(HostAndPort::port).orElse(0);
     }
 
     /** What encrypts and authenticates connections; empty for plain ones. */
     public Optional<SSLContext> tls() {
-        return tls;
+        return Optional.ofNullable(settings.tls);
+    }
+
+    /** See {@link KvSettings#tlsCertificate}. */
+    public Optional<TlsFiles> tlsFiles() {
+        return values.given(Settings.TLS_CERTIFICATE)
+                .map(certificate -> new TlsFiles(
+                        certificate,
+                        values.given(Settings.TLS_KEY),
+                        values.given(Settings.TLS_AUTHORITIES),
+                        values.given(Settings.TLS_PASSWORD).orElse("")));
     }
 
     /** The secret that this member proves, and behind it those that it also accepts; empty for none. */
     public List<String> sharedSecret() {
-        return sharedSecret;
+        return values.given(Settings.SHARED_SECRET).orElse(List.of());
+    }
+
+    /** The file from which {@code open} reads the {@link #sharedSecret()}. */
+    public Optional<Path> sharedSecretFile() {
+        return values.given(Settings.SHARED_SECRET_FILE);
     }
 
     /** Empty for a store that serves no HTTP. */
@@ -242,195 +182,223 @@ public final class KvConfig {
         return http;
     }
 
+    /** See {@link KvSettings#httpTlsCertificate}. */
+    public Optional<TlsFiles> httpTlsFiles() {
+        return values.given(Settings.HTTP_TLS_CERTIFICATE)
+                .map(certificate -> new TlsFiles(
+                        certificate,
+                        values.given(Settings.HTTP_TLS_KEY),
+                        Optional.empty(),
+                        values.given(Settings.HTTP_TLS_PASSWORD).orElse("")));
+    }
+
+    /** See {@link KvSettings#httpTokensFile}. */
+    public Optional<Path> httpTokensFile() {
+        return values.given(Settings.HTTP_TOKENS_FILE);
+    }
+
     /** Whether metrics are recorded, as set or for the sake of {@link #http()}. */
     public boolean metrics() {
-        return metrics;
+        return values.get(Settings.METRICS) || http.isPresent();
     }
 
     public AlertLimits alertLimits() {
-        return alertLimits;
+        return alertLimitsOf(values);
     }
 
     public List<String> seeds() {
-        return seeds;
+        return values.get(Settings.SEEDS);
     }
 
     /** The sources of further seeds. */
     public List<Supplier<? extends Collection<String>>> seedSuppliers() {
-        return seedSuppliers;
+        return List.copyOf(settings.seedSuppliers);
     }
 
     /** As set, or 0 for the default that depends on the seeds. */
     public int expectMembers() {
-        return expectMembers;
+        return values.get(Settings.EXPECT_MEMBERS);
     }
 
     /** The copies of each key, if {@link #replication} is empty. */
     public int replicationFactor() {
-        return replicationFactor;
+        return values.get(Settings.REPLICATION_FACTOR);
     }
 
     /** The copies in each data centre; empty if it does not matter where the copies are. */
     public SortedMap<String, Integer> replication() {
-        return replication;
+        return values.get(Settings.REPLICATION);
     }
 
     public String dataCenter() {
-        return dataCenter;
+        return values.get(Settings.DATA_CENTER);
     }
 
     public String rack() {
-        return rack;
+        return values.get(Settings.RACK);
     }
 
     public double weight() {
-        return weight;
+        return values.get(Settings.WEIGHT);
     }
 
     public int partitions() {
-        return partitions;
+        return values.get(Settings.PARTITIONS);
     }
 
     public int vnodes() {
-        return vnodes;
+        return values.get(Settings.VNODES);
     }
 
     public ConsistencyLevel readConsistency() {
-        return readConsistency;
+        return values.get(Settings.READ_CONSISTENCY);
     }
 
     public ConsistencyLevel writeConsistency() {
-        return writeConsistency;
+        return values.get(Settings.WRITE_CONSISTENCY);
     }
 
     public Durability durability() {
-        return durability;
+        return values.get(Settings.DURABILITY);
     }
 
     public Duration syncInterval() {
-        return syncInterval;
+        return values.get(Settings.SYNC_INTERVAL);
     }
 
     public Duration operationTimeout() {
-        return operationTimeout;
+        return values.get(Settings.OPERATION_TIMEOUT);
     }
 
     /** As set, or empty if it follows from the reads. */
     public Optional<Duration> speculativeDelay() {
-        return speculativeDelay;
+        return values.given(Settings.SPECULATIVE_DELAY);
     }
 
     public Duration joinTimeout() {
-        return joinTimeout;
+        return values.get(Settings.JOIN_TIMEOUT);
     }
 
     public Duration gossipInterval() {
-        return gossipInterval;
+        return values.get(Settings.GOSSIP_INTERVAL);
     }
 
     public double suspicionThreshold() {
-        return suspicionThreshold;
+        return values.get(Settings.SUSPICION_THRESHOLD);
     }
 
     public int keyBytesMax() {
-        return keyBytesMax;
+        return values.get(Settings.KEY_BYTES_MAX);
     }
 
     public int valueBytesMax() {
-        return valueBytesMax;
+        return values.get(Settings.VALUE_BYTES_MAX);
     }
 
     public long memtableBytes() {
-        return memtableBytes;
+        return values.get(Settings.MEMTABLE_BYTES);
     }
 
     public Duration gcGrace() {
-        return gcGrace;
+        return ephemeral() && !values.has(Settings.GC_GRACE) ? EPHEMERAL_GC_GRACE : values.get(Settings.GC_GRACE);
     }
 
     /** How long hints are kept for a member that is away; zero for not at all. */
     public Duration hintWindow() {
-        return hintWindow;
+        return ephemeral() && !values.has(Settings.HINT_WINDOW)
+                ? EPHEMERAL_HINT_WINDOW
+                : values.get(Settings.HINT_WINDOW);
     }
 
     /** Whether other members may stand in for replicas of a write. */
     public boolean sloppyQuorum() {
-        return sloppyQuorum;
+        return values.get(Settings.SLOPPY_QUORUM);
     }
 
     /** How long a member may be dead before it is taken out of the ring; zero for ever. */
     public Duration removeAfter() {
-        return removeAfter;
+        return values.get(Settings.REMOVE_AFTER);
     }
 
     /** As set, zero for never; empty if it follows from the ring. */
     public Optional<Duration> goOnAloneAfter() {
-        return goOnAloneAfter;
+        return values.given(Settings.GO_ON_ALONE_AFTER);
+    }
+
+    /** As set; empty if it follows from the ring. See {@link KvSettings#fastFailover}. */
+    public Optional<Boolean> fastFailover() {
+        return values.given(Settings.FAST_FAILOVER);
     }
 
     /** See {@link KvSettings#tieBreaker(TieBreaker)}. */
     public Optional<TieBreaker> tieBreaker() {
-        return tieBreaker;
+        return Optional.ofNullable(settings.tieBreaker);
     }
 
     /** The identity of the member whose place a new one takes; empty for a place of its own. */
     public Optional<String> replaces() {
-        return replaces;
+        return values.given(Settings.REPLACES);
     }
 
     public Duration repairInterval() {
-        return repairInterval;
+        return values.get(Settings.REPAIR_INTERVAL);
     }
 
     /** How much of keys and values this member fetches in a second of what it gains by a change of the ring. */
     public long streamBytesPerSecond() {
-        return streamBytesPerSecond;
+        return values.get(Settings.STREAM_BYTES_PER_SECOND);
     }
 
     public long compactionBytesPerSecond() {
-        return compactionBytesPerSecond;
+        return values.get(Settings.COMPACTION_BYTES_PER_SECOND);
     }
 
     public int logSegmentBytes() {
-        return logSegmentBytes;
+        return values.get(Settings.LOG_SEGMENT_BYTES);
     }
 
     public int blockBytes() {
-        return blockBytes;
+        return values.get(Settings.BLOCK_BYTES);
     }
 
     public long blockCacheBytes() {
-        return blockCacheBytes;
+        return values.get(Settings.BLOCK_CACHE_BYTES);
     }
 
     /** See {@link KvSettings#cacheBytes}. */
     public long cacheBytes() {
-        return cacheBytes;
+        return values.get(Settings.CACHE_BYTES);
     }
 
     /** See {@link KvSettings#readLease}; zero for no leases. */
     public Duration readLease() {
-        return readLease;
+        return values.get(Settings.READ_LEASE);
     }
 
     public boolean openDamaged() {
-        return openDamaged;
+        return values.get(Settings.OPEN_DAMAGED);
     }
 
     public int inFlightPerPeerMax() {
-        return inFlightPerPeerMax;
+        return values.get(Settings.IN_FLIGHT_PER_PEER_MAX);
     }
 
     public long inFlightBytesPerPeerMax() {
-        return inFlightBytesPerPeerMax;
+        return values.get(Settings.IN_FLIGHT_BYTES_PER_PEER_MAX);
     }
 
     public List<Class<?>> registeredTypes() {
-        return registeredTypes;
+        return List.copyOf(settings.registeredTypes);
     }
 
     /** The names that registered types had before, see {@link KvSettings#register(Class, String, String...)}. */
     public Map<Class<?>, List<String>> formerNames() {
-        return formerNames;
+        return Map.copyOf(settings.formerNames);
+    }
+
+    /** Lists the settings that were given, without the secrets. */
+    @Override
+    public String toString() {
+        return settings.toString();
     }
 }

@@ -4,17 +4,18 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
-import java.util.Optional;
+import java.util.Properties;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import javax.net.ssl.SSLContext;
+import javax.sql.DataSource;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -24,90 +25,23 @@ import org.jspecify.annotations.Nullable;
  * @param <B> the type of the builder itself
  */
 public abstract class KvSettings<B extends KvSettings<B>> {
-    @Nullable
-    Path directory;
+    final SettingValues values = new SettingValues();
 
-    boolean temporary;
-    boolean ephemeral;
-    boolean dataless;
-    String cluster = "";
+    /** What was wrong with names and texts, to be reported together with the other faults. */
+    final List<String> textFaults = new ArrayList<>();
 
-    @Nullable
-    String bindHost;
-
-    int bindPort;
-
-    @Nullable
-    String advertisedHost;
-
-    int advertisedPort;
+    // These have no text form:
 
     @Nullable
     SSLContext tls;
 
-    List<String> sharedSecret = List.of();
-
-    @Nullable
-    String httpHost;
-
-    int httpPort;
-
     @Nullable
     SSLContext httpTls;
-
-    final List<HttpConfig.Token> httpTokens = new ArrayList<>();
-    HttpLimits httpLimits = HttpLimits.DEFAULT;
-    boolean metrics;
-    AlertLimits alertLimits = AlertLimits.DEFAULT;
-
-    final List<String> seeds = new ArrayList<>();
-    final List<Supplier<? extends Collection<String>>> seedSuppliers = new ArrayList<>();
-    int expectMembers;
-    int replicationFactor = 3;
-    final SortedMap<String, Integer> replication = new TreeMap<>();
-    String dataCenter = KvConfig.DATA_CENTER_DEFAULT;
-    String rack = KvConfig.RACK_DEFAULT;
-    double weight = 1.0;
-    int partitions = KvConfig.PARTITIONS_DEFAULT;
-    int vnodes = 128;
-    ConsistencyLevel readConsistency = ConsistencyLevel.LOCAL_QUORUM;
-    ConsistencyLevel writeConsistency = ConsistencyLevel.LOCAL_QUORUM;
-    Durability durability = Durability.PERIODIC;
-    Duration syncInterval = Duration.ofMillis(100);
-    Duration operationTimeout = Duration.ofSeconds(2);
-
-    @Nullable
-    Duration speculativeDelay;
-
-    Duration joinTimeout = Duration.ofSeconds(30);
-    Duration gossipInterval = Duration.ofSeconds(1);
-    double suspicionThreshold = 8.0;
-    int keyBytesMax = 64 * 1024;
-    int valueBytesMax = 1024 * 1024;
-    long memtableBytes = HeapShare.atMost(64L << 20, 8);
-    Optional<Duration> gcGrace = Optional.empty();
-    Optional<Duration> hintWindow = Optional.empty();
-    boolean sloppyQuorum;
-    Duration removeAfter = Duration.ofHours(3);
-    Optional<Duration> goOnAloneAfter = Optional.empty();
 
     @Nullable
     TieBreaker tieBreaker;
 
-    @Nullable
-    String replaces;
-
-    Duration repairInterval = Duration.ofDays(1);
-    long streamBytesPerSecond = 128L * 1024 * 1024;
-    long compactionBytesPerSecond;
-    int logSegmentBytes = 16 * 1024 * 1024;
-    int blockBytes = 4 * 1024;
-    long blockCacheBytes = HeapShare.atMost(32L << 20, 16);
-    long cacheBytes = HeapShare.atMost(32L << 20, 16);
-    Duration readLease = Duration.ZERO;
-    boolean openDamaged;
-    int inFlightPerPeerMax = 1_000;
-    long inFlightBytesPerPeerMax = 32L * 1024 * 1024;
+    final List<Supplier<? extends Collection<String>>> seedSuppliers = new ArrayList<>();
     final List<Class<?>> registeredTypes = new ArrayList<>();
     final Map<Class<?>, List<String>> formerNames = new HashMap<>();
 
@@ -115,45 +49,92 @@ public abstract class KvSettings<B extends KvSettings<B>> {
 
     protected abstract B self();
 
-    /** The directory that holds all data of this member. Required. Created if it is missing. */
-    public B directory(Path value) {
-        directory = Objects.requireNonNull(value, "directory");
+    /**
+     * Sets settings by their names, see {@link Setting#all()}. A later call of any method overrides a value. An unknown
+     * name or an unreadable value is reported with all other faults, when the settings are checked.
+     *
+     * @param properties each value as text, or as an object of the setting's type
+     */
+    public B properties(Map<String, ?> properties) {
+        textFaults.addAll(TextSettings.readProperties(properties, values));
         return self();
+    }
+
+    /** As {@link #properties(Map)}, including the defaults of the properties. */
+    public B properties(Properties properties) {
+        Map<String, Object> all = new HashMap<>();
+        properties.stringPropertyNames().forEach(name -> all.put(name, properties.getProperty(name, "")));
+        properties.forEach((name, value) -> all.put(name.toString(), value));
+        return properties(all);
+    }
+
+    /**
+     * Sets settings from the environment variables that begin with {@code KVMESH_}, as {@link #properties(Map)} does.
+     * A store reads no variable without this call. Variables that Kubernetes defines for a Service, such as
+     * {@code KVMESH_SERVICE_HOST} and {@code KVMESH_PORT}, are ignored.
+     */
+    public B environment() {
+        return environment(System.getenv());
+    }
+
+    /** As {@link #environment()}, from the given variables. */
+    public B environment(Map<String, String> variables) {
+        textFaults.addAll(TextSettings.readEnvironment(variables, values));
+        return self();
+    }
+
+    /**
+     * The directory that holds all data of this member. Created if it is missing. Required, unless the member is
+     * {@link #temporary}, {@link #ephemeral} or {@link #dataless}.
+     */
+    public B directory(Path value) {
+        return set(Settings.DIRECTORY, value);
+    }
+
+    /**
+     * Opens the store in a new directory, which {@code close} deletes. For tests and throwaway members. In a mesh,
+     * {@code close} first hands the member's keys over and leaves the ring.
+     *
+     * <p>The new directory is created in {@link #directory}, or else in {@code java.io.tmpdir}. If the process is
+     * killed, the next temporary store in the same place deletes what is left.
+     */
+    public B temporary() {
+        return set(Settings.TEMPORARY, true);
     }
 
     /**
      * Declares that the directory of this member is lost when its process ends, as in a pod without a volume.
-     * {@link #gcGrace} then defaults to one hour, and {@link #hintWindow} to ten minutes.
+     * Without {@link #directory} the member is {@link #temporary}. {@link #gcGrace} defaults to one hour, and
+     * {@link #hintWindow} to ten minutes.
      */
     public B ephemeral() {
-        ephemeral = true;
-        return self();
+        return set(Settings.EPHEMERAL, true);
     }
 
     /** Makes this member a client of the ring: it calls and watches, but stores no keys and has no vote. */
     public B dataless() {
-        dataless = true;
-        return self();
+        return set(Settings.DATALESS, true);
     }
 
-    /** The name of the cluster. Required when {@link #bind} is called; members of other clusters are refused. */
+    /** The name of the cluster. Required in a mesh; members of other clusters are refused. */
     public B cluster(String value) {
-        cluster = Objects.requireNonNull(value, "cluster");
-        return self();
+        return set(Settings.CLUSTER, value);
     }
 
     /**
-     * Makes the store a member of a mesh that listens here. Without it the store opens no socket. Addresses other than
-     * loopback are taken only together with {@link #tls}, by which members authenticate each other.
+     * Makes the store a member of a mesh that listens here. Addresses other than loopback are taken only together
+     * with {@link #sharedSecret}, {@link #tlsCertificate} or {@link #tls}, by which members authenticate each other.
+     *
+     * <p>Without it and without {@link #seeds} or {@link #tieBreaker} the store opens no socket. With them it takes the
+     * first free port among those of the seeds, or 7800 if no seed is named, and otherwise any free port. It listens on
+     * all interfaces, but on loopback only if all seeds are there, or if members do not authenticate each other.
      *
      * @param host name or address of an interface of this machine; {@code 0.0.0.0} or {@code ::} for all. Others are
      *     then told to dial the first address that is not loopback, unless {@link #advertise} names another one
      * @param port 0 lets the operating system choose one, which suits a member that no other names as a seed
      */
     public B bind(String host, int port) {
-        bindHost = Objects.requireNonNull(host, "host");
-        bindPort = port;
-        return self();
+        return set(Settings.BIND, new HostAndPort(Objects.requireNonNull(host, "host"), port));
     }
 
     /**
@@ -165,9 +146,7 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * @param port 0 for the port of {@code bind}
      */
     public B advertise(String host, int port) {
-        advertisedHost = Objects.requireNonNull(host, "host");
-        advertisedPort = port;
-        return self();
+        return set(Settings.ADVERTISE, new HostAndPort(Objects.requireNonNull(host, "host"), port));
     }
 
     /**
@@ -181,9 +160,39 @@ public abstract class KvSettings<B extends KvSettings<B>> {
     }
 
     /**
+     * As {@link #tls}, from a file: PEM with this member's certificate and its chain, or a PKCS12 or JKS key store. The
+     * files are read again every 10 s. If they are unusable, the former ones stay in use and {@link Health} says so.
+     */
+    public B tlsCertificate(Path value) {
+        return set(Settings.TLS_CERTIFICATE, value);
+    }
+
+    /** The PEM file with the unencrypted private key of {@link #tlsCertificate}, if that file does not have it. */
+    public B tlsKey(Path value) {
+        return set(Settings.TLS_KEY, value);
+    }
+
+    /**
+     * A PEM file or key store with the certificates that sign for members. By default only this member's own
+     * certificate and the trusted entries of its key store are trusted, and never the authorities of the JDK.
+     */
+    public B tlsAuthorities(Path value) {
+        return set(Settings.TLS_AUTHORITIES, value);
+    }
+
+    /** The password of the key stores in {@link #tlsCertificate} and {@link #tlsAuthorities}. Default: none. */
+    public B tlsPassword(String value) {
+        return set(Settings.TLS_PASSWORD, value);
+    }
+
+    /**
      * Lets only members connect that know a secret. Each connection begins with a proof of it, which is bound to the
      * certificates of {@link #tls}; the secret itself is never sent. It keeps out others for whom the same authority
-     * signs, and other users of a machine. It encrypts nothing. All members of a mesh have one or none has.
+     * signs, and other users of a machine. All members of a mesh have one or none has.
+     *
+     * <p>Without {@link #tls} or {@link #tlsCertificate}, a member that listens beyond loopback encrypts with a
+     * certificate that it makes itself, and the secret must have 32 random characters. On loopback it then encrypts
+     * nothing.
      *
      * <p>A change takes three rounds of restarts: {@code (old, new)}, {@code (new, old)}, {@code (new)}.
      *
@@ -191,10 +200,19 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * @param alsoAccepted what others may prove instead
      */
     public B sharedSecret(String secret, String... alsoAccepted) {
-        sharedSecret = Stream.concat(
-                        Stream.of(Objects.requireNonNull(secret, "secret")), List.of(alsoAccepted).stream())
-                .toList();
-        return self();
+        values.unset(Settings.SHARED_SECRET_FILE);
+        return set(
+                Settings.SHARED_SECRET,
+                concat(List.of(Objects.requireNonNull(secret, "secret")), List.of(alsoAccepted)));
+    }
+
+    /**
+     * Reads the {@link #sharedSecret} from a file when the store is opened, as from a mounted Kubernetes Secret. The
+     * first line is the secret that this member proves. Secrets on further lines are accepted as well.
+     */
+    public B sharedSecretFile(Path value) {
+        values.unset(Settings.SHARED_SECRET);
+        return set(Settings.SHARED_SECRET_FILE, value);
     }
 
     /**
@@ -215,15 +233,28 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * @param host name or address of an interface of this machine; {@code 0.0.0.0} or {@code ::} for all
      */
     public B http(String host, int port) {
-        httpHost = Objects.requireNonNull(host, "host");
-        httpPort = port;
-        return self();
+        return set(Settings.HTTP, new HostAndPort(Objects.requireNonNull(host, "host"), port));
     }
 
     /** Makes the HTTP port speak TLS only. The context has this member's key; clients show no certificate. */
     public B httpTls(SSLContext value) {
         httpTls = Objects.requireNonNull(value, "httpTls");
         return self();
+    }
+
+    /** As {@link #httpTls}, from a file that is read as that of {@link #tlsCertificate} is. */
+    public B httpTlsCertificate(Path value) {
+        return set(Settings.HTTP_TLS_CERTIFICATE, value);
+    }
+
+    /** The PEM file with the unencrypted private key of {@link #httpTlsCertificate}, if that file does not have it. */
+    public B httpTlsKey(Path value) {
+        return set(Settings.HTTP_TLS_KEY, value);
+    }
+
+    /** The password of the key store in {@link #httpTlsCertificate}. Default: none. */
+    public B httpTlsPassword(String value) {
+        return set(Settings.HTTP_TLS_PASSWORD, value);
     }
 
     /**
@@ -234,16 +265,32 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * @param secret at least 16 visible ASCII characters, drawn by chance
      */
     public B httpToken(String name, HttpRole role, String secret) {
-        httpTokens.add(new HttpConfig.Token(
+        HttpConfig.Token token = new HttpConfig.Token(
                 Objects.requireNonNull(name, "name"),
                 Objects.requireNonNull(role, "role"),
-                Objects.requireNonNull(secret, "secret")));
-        return self();
+                Objects.requireNonNull(secret, "secret"));
+        return set(
+                Settings.HTTP_TOKENS, concat(values.given(Settings.HTTP_TOKENS).orElse(List.of()), List.of(token)));
+    }
+
+    /**
+     * Adds the tokens of a file, which has a line {@code NAME read|write|admin SECRET} for each. The file is read again
+     * every 10 s.
+     */
+    public B httpTokensFile(Path value) {
+        return set(Settings.HTTP_TOKENS_FILE, value);
     }
 
     /** What HTTP clients may take of this process. Default {@link HttpLimits#DEFAULT}. */
     public B httpLimits(HttpLimits value) {
-        httpLimits = Objects.requireNonNull(value, "httpLimits");
+        Objects.requireNonNull(value, "httpLimits");
+        values.set(Settings.HTTP_HEAD_BYTES, value.headBytes());
+        values.set(Settings.HTTP_BODY_BYTES, value.bodyBytes());
+        values.set(Settings.HTTP_MEMORY_BYTES, value.memoryBytes());
+        values.set(Settings.HTTP_CONNECTIONS, value.connections());
+        values.set(Settings.HTTP_THREADS, value.threads());
+        values.set(Settings.HTTP_TIMEOUT, value.timeout());
+        values.set(Settings.HTTP_IDLE_TIMEOUT, value.idleTimeout());
         return self();
     }
 
@@ -252,13 +299,16 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * {@link Admin#metrics()}, in JMX, and in Micrometer's global registry if that is on the class path.
      */
     public B metrics(boolean value) {
-        metrics = value;
-        return self();
+        return set(Settings.METRICS, value);
     }
 
     /** When alerts are raised. Default {@link AlertLimits#DEFAULT}. */
     public B alertLimits(AlertLimits value) {
-        alertLimits = Objects.requireNonNull(value, "alertLimits");
+        Objects.requireNonNull(value, "alertLimits");
+        values.set(Settings.ALERT_P99, value.p99());
+        values.set(Settings.ALERT_DISK_SHARE, value.diskShare());
+        values.set(Settings.ALERT_UNREACHABLE, value.unreachable());
+        values.set(Settings.ALERT_COMPACTION_PENDING_BYTES, value.compactionPendingBytes());
         return self();
     }
 
@@ -268,13 +318,19 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * member is found: it may get its address later, or another one. One that has none is named in the log at once.
      */
     public B seeds(String... hostsAndPorts) {
-        for (String hostAndPort : hostsAndPorts) {
-            seeds.add(Objects.requireNonNull(hostAndPort, "seed").strip());
-        }
-        return self();
+        List<String> added = Stream.of(hostsAndPorts)
+                .map(seed -> Objects.requireNonNull(seed, "seed").strip())
+                .toList();
+        return set(Settings.SEEDS, concat(values.get(Settings.SEEDS), added));
     }
 
-    /** Adds a source of further seeds, such as a service registry. It returns addresses as {@code host:port}. */
+    /**
+     * Adds a source of further seeds, such as a service registry. A background thread calls it every ten gossip
+     * intervals, and at each interval while no other member is known. It may block or throw: its last result then
+     * stays in use. Entries that are not {@code host:port} are logged and skipped, as are those beyond the first 1,000.
+     *
+     * <p>A new member founds no ring before the supplier has returned once, unless {@link #expectMembers} is set.
+     */
     public B seeds(Supplier<? extends Collection<String>> supplier) {
         seedSuppliers.add(Objects.requireNonNull(supplier, "supplier"));
         return self();
@@ -285,14 +341,12 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * other than this member are named, else one.
      */
     public B expectMembers(int value) {
-        expectMembers = value;
-        return self();
+        return set(Settings.EXPECT_MEMBERS, value);
     }
 
     /** On how many members each key is stored; on all of them while there are fewer. Default 3. */
     public B replicationFactor(int value) {
-        replicationFactor = value;
-        return self();
+        return set(Settings.REPLICATION_FACTOR, value);
     }
 
     /**
@@ -300,16 +354,13 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * copies. Replaces {@link #replicationFactor}, and must be the same on all members.
      */
     public B replication(Map<String, Integer> copiesByDataCenter) {
-        replication.clear();
-        copiesByDataCenter.forEach((name, copies) ->
-                replication.put(Objects.requireNonNull(name, "name"), Objects.requireNonNull(copies, "copies")));
-        return self();
+        SortedMap<String, Integer> copies = new TreeMap<>(Map.copyOf(copiesByDataCenter));
+        return set(Settings.REPLICATION, Collections.unmodifiableSortedMap(copies));
     }
 
     /** Where this member is: members of one data centre reach each other fast. Default {@code dc1}. */
     public B dataCenter(String value) {
-        dataCenter = Objects.requireNonNull(value, "dataCenter");
-        return self();
+        return set(Settings.DATA_CENTER, value);
     }
 
     /**
@@ -317,8 +368,7 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * there are. Default {@code rack1}.
      */
     public B rack(String value) {
-        rack = Objects.requireNonNull(value, "rack");
-        return self();
+        return set(Settings.RACK, value);
     }
 
     /**
@@ -329,8 +379,7 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * two members goes on within seconds when the other one is lost, and never both. Maps can be used through it.
      */
     public B weight(double value) {
-        weight = value;
-        return self();
+        return set(Settings.WEIGHT, value);
     }
 
     /**
@@ -338,33 +387,28 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * at most 65,536.
      */
     public B partitions(int value) {
-        partitions = value;
-        return self();
+        return set(Settings.PARTITIONS, value);
     }
 
     /** How many tokens a new member takes on the ring. Default 128. */
     public B vnodes(int value) {
-        vnodes = value;
-        return self();
+        return set(Settings.VNODES, value);
     }
 
     /** The level of reads and writes of maps and calls that name none. Default LOCAL_QUORUM for both. */
     public B consistency(ConsistencyLevel read, ConsistencyLevel write) {
-        readConsistency = Objects.requireNonNull(read, "read");
-        writeConsistency = Objects.requireNonNull(write, "write");
-        return self();
+        values.set(Settings.READ_CONSISTENCY, read);
+        return set(Settings.WRITE_CONSISTENCY, write);
     }
 
     /** What a replica has done with a write before it acknowledges it. Default {@link Durability#PERIODIC}. */
     public B durability(Durability value) {
-        durability = Objects.requireNonNull(value, "durability");
-        return self();
+        return set(Settings.DURABILITY, value);
     }
 
     /** How often {@link Durability#PERIODIC} syncs the commit log. Default 100 ms. */
     public B syncInterval(Duration value) {
-        syncInterval = Objects.requireNonNull(value, "syncInterval");
-        return self();
+        return set(Settings.SYNC_INTERVAL, value);
     }
 
     /**
@@ -373,8 +417,7 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * operation can take twice as long.
      */
     public B operationTimeout(Duration value) {
-        operationTimeout = Objects.requireNonNull(value, "operationTimeout");
-        return self();
+        return set(Settings.OPERATION_TIMEOUT, value);
     }
 
     /**
@@ -382,8 +425,7 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * the last reads took, and 30 ms before enough have been measured.
      */
     public B speculativeDelay(Duration value) {
-        speculativeDelay = Objects.requireNonNull(value, "speculativeDelay");
-        return self();
+        return set(Settings.SPECULATIVE_DELAY, value);
     }
 
     /**
@@ -392,32 +434,27 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * opens without them.
      */
     public B joinTimeout(Duration value) {
-        joinTimeout = Objects.requireNonNull(value, "joinTimeout");
-        return self();
+        return set(Settings.JOIN_TIMEOUT, value);
     }
 
     /** How often a member gossips. Default 1 s. */
     public B gossipInterval(Duration value) {
-        gossipInterval = Objects.requireNonNull(value, "gossipInterval");
-        return self();
+        return set(Settings.GOSSIP_INTERVAL, value);
     }
 
     /** The phi at which a silent member is suspected; 8 is about five gossip intervals. Default 8. */
     public B suspicionThreshold(double value) {
-        suspicionThreshold = value;
-        return self();
+        return set(Settings.SUSPICION_THRESHOLD, value);
     }
 
     /** The largest encoded key in bytes, at most 65,536, which is the default. */
     public B keyBytesMax(int value) {
-        keyBytesMax = value;
-        return self();
+        return set(Settings.KEY_BYTES_MAX, value);
     }
 
     /** The largest encoded value in bytes. Default 1 MiB, at most 8 MiB. */
     public B valueBytesMax(int value) {
-        valueBytesMax = value;
-        return self();
+        return set(Settings.VALUE_BYTES_MAX, value);
     }
 
     /**
@@ -427,8 +464,7 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * @param value from one second to 3,650 days; 10 days by default
      */
     public B gcGrace(Duration value) {
-        gcGrace = Optional.of(value);
-        return self();
+        return set(Settings.GC_GRACE, value);
     }
 
     /**
@@ -439,8 +475,7 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * @param value up to 30 days, 3 hours by default; zero for no hints
      */
     public B hintWindow(Duration value) {
-        hintWindow = Optional.of(Objects.requireNonNull(value, "hintWindow"));
-        return self();
+        return set(Settings.HINT_WINDOW, value);
     }
 
     /**
@@ -448,8 +483,7 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * themselves. See {@link MapSpec#withSloppyQuorum}, which tells what is lost by that. Default false.
      */
     public B sloppyQuorum(boolean value) {
-        sloppyQuorum = value;
-        return self();
+        return set(Settings.SLOPPY_QUORUM, value);
     }
 
     /**
@@ -461,17 +495,17 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * @param value from one minute to 3,650 days, 3 hours by default; zero for never
      */
     public B removeAfter(Duration value) {
-        removeAfter = Objects.requireNonNull(value, "removeAfter");
-        return self();
+        return set(Settings.REMOVE_AFTER, value);
     }
 
     /**
      * After which silence of the other member one of two goes on alone. It does not apply to a member that is closed,
-     * which costs no wait, to rings of more members, or where there is a witness: see {@link #weight}.
+     * which costs no wait, to rings of more members, or where there is a witness (see {@link #weight}) or a
+     * {@link #tieBreaker}. See {@link #fastFailover} for a crash that is noticed sooner.
      *
      * <p>A member cannot tell a crash from a cut network. After a cut <b>both go on</b>, and when they meet the newer
-     * value of each key stands: updates of the other side are lost. Maps that are {@link MapSpec#atomic()}, locks,
-     * counters and rate limits refuse instead, until both are back or {@link Admin#goOnAlone()} is called.
+     * value of each key stands: updates of the other side are lost. Maps that are {@link MapSpec#atomic()}, locks and
+     * counters refuse instead, until both are back or {@link Admin#goOnAlone()} is called.
      *
      * <p>A member that has not seen the other one since it was opened waits in any case: the other one may have gone
      * on.
@@ -480,17 +514,36 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      *     is 30 s, and never in a ring that a version without this setting has founded
      */
     public B goOnAloneAfter(Duration value) {
-        goOnAloneAfter = Optional.of(Objects.requireNonNull(value, "goOnAloneAfter"));
-        return self();
+        return set(Settings.GO_ON_ALONE_AFTER, value);
     }
 
     /**
-     * Gives a ring of two members its third vote, see {@link TieBreaker}. All members of the ring must use the same
-     * store. Members also find each other through it, so that {@link #seeds} may be left out.
+     * Whether one of two members goes on alone as soon as it has evidence that the other one has crashed, and whether
+     * rate limiters work while it is alone.
+     *
+     * <p>The evidence is a connection that was closed, and is refused when it is dialled again. A proxy can fake it,
+     * and both members then go on as after a network partition: see {@link #goOnAloneAfter}, which must not be zero. A
+     * witness or tie-breaker votes on that evidence whatever this setting says.
+     *
+     * @param value true by default, and false in a ring that a version without this setting has founded
+     */
+    public B fastFailover(boolean value) {
+        return set(Settings.FAST_FAILOVER, value);
+    }
+
+    /**
+     * Gives a ring of two members its third vote, see {@link TieBreaker}. All members need the same one, and it has no
+     * effect until all have it. A member that has one never goes on alone without its vote. Members also find each
+     * other through it, so that {@link #seeds} may be left out.
      */
     public B tieBreaker(TieBreaker value) {
         tieBreaker = Objects.requireNonNull(value, "tieBreaker");
         return self();
+    }
+
+    /** As {@link #tieBreaker(TieBreaker)}, with a table in a SQL database, see {@link TieBreaker#jdbc(DataSource)}. */
+    public B tieBreaker(DataSource database) {
+        return tieBreaker(TieBreaker.jdbc(database));
     }
 
     /**
@@ -501,8 +554,7 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * @param nodeId the dead member's identity, sixteen hexadecimal digits, as {@link Admin#members()} tells it
      */
     public B replaces(String nodeId) {
-        replaces = Objects.requireNonNull(nodeId, "nodeId");
-        return self();
+        return set(Settings.REPLACES, nodeId);
     }
 
     /**
@@ -512,8 +564,7 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * @param value from one minute to 365 days; one day by default
      */
     public B repairInterval(Duration value) {
-        repairInterval = Objects.requireNonNull(value, "repairInterval");
-        return self();
+        return set(Settings.REPAIR_INTERVAL, value);
     }
 
     /**
@@ -523,8 +574,7 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * @param value from 1 KiB to 1 TiB; 128 MiB by default
      */
     public B streamBytesPerSecond(long value) {
-        streamBytesPerSecond = value;
-        return self();
+        return set(Settings.STREAM_BYTES_PER_SECOND, value);
     }
 
     /**
@@ -533,8 +583,7 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * @param value at least 1 MiB; 0, the default, for no bound
      */
     public B compactionBytesPerSecond(long value) {
-        compactionBytesPerSecond = value;
-        return self();
+        return set(Settings.COMPACTION_BYTES_PER_SECOND, value);
     }
 
     /**
@@ -543,8 +592,7 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * count as that for both). Default 64 MiB. In a heap of less than 512 MiB it is an eighth of the heap.
      */
     public B memtableBytes(long value) {
-        memtableBytes = value;
-        return self();
+        return set(Settings.MEMTABLE_BYTES, value);
     }
 
     /**
@@ -552,14 +600,12 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * written to up to three segments more, which are prepared or wait to be used again.
      */
     public B logSegmentBytes(int value) {
-        logSegmentBytes = value;
-        return self();
+        return set(Settings.LOG_SEGMENT_BYTES, value);
     }
 
     /** The size of an SSTable's data block. Default 4 KiB. */
     public B blockBytes(int value) {
-        blockBytes = value;
-        return self();
+        return set(Settings.BLOCK_BYTES, value);
     }
 
     /**
@@ -567,8 +613,7 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * it is a sixteenth of the heap.
      */
     public B blockCacheBytes(long value) {
-        blockCacheBytes = value;
-        return self();
+        return set(Settings.BLOCK_CACHE_BYTES, value);
     }
 
     /**
@@ -578,8 +623,7 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * default is a sixteenth of the heap.
      */
     public B cacheBytes(long value) {
-        cacheBytes = value;
-        return self();
+        return set(Settings.CACHE_BYTES, value);
     }
 
     /**
@@ -598,8 +642,7 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * @param value up to a quarter of {@link #operationTimeout}, and 500 ms at most; zero, the default, for no leases
      */
     public B readLease(Duration value) {
-        readLease = Objects.requireNonNull(value, "readLease");
-        return self();
+        return set(Settings.READ_LEASE, value);
     }
 
     /**
@@ -609,8 +652,7 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * repaired by the others.
      */
     public B openDamaged(boolean value) {
-        openDamaged = value;
-        return self();
+        return set(Settings.OPEN_DAMAGED, value);
     }
 
     /**
@@ -618,9 +660,8 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * bytes must hold the largest key and value.
      */
     public B inFlightPerPeerMax(int requests, long bytes) {
-        inFlightPerPeerMax = requests;
-        inFlightBytesPerPeerMax = bytes;
-        return self();
+        values.set(Settings.IN_FLIGHT_PER_PEER_MAX, requests);
+        return set(Settings.IN_FLIGHT_BYTES_PER_PEER_MAX, bytes);
     }
 
     /**
@@ -670,6 +711,37 @@ public abstract class KvSettings<B extends KvSettings<B>> {
 
     @Override
     public String toString() {
-        return String.format(Locale.ROOT, "settings of cluster '%s' in %s", cluster, directory);
+        return "settings " + values;
+    }
+
+    /** Whether members prove their identity to each other, which a member beyond loopback requires. */
+    boolean authenticatesMembers() {
+        return hasCertificate() || values.has(Settings.SHARED_SECRET) || values.has(Settings.SHARED_SECRET_FILE);
+    }
+
+    boolean hasCertificate() {
+        return tls != null || values.has(Settings.TLS_CERTIFICATE);
+    }
+
+    /** Returns a builder with the same settings, which later changes of this one do not affect. */
+    KvConfig.Builder copy() {
+        KvConfig.Builder copy = KvConfig.builder();
+        copy.values.setAll(values);
+        copy.tls = tls;
+        copy.httpTls = httpTls;
+        copy.tieBreaker = tieBreaker;
+        copy.seedSuppliers.addAll(seedSuppliers);
+        copy.registeredTypes.addAll(registeredTypes);
+        copy.formerNames.putAll(formerNames);
+        return copy;
+    }
+
+    private <T> B set(Setting<T> setting, T value) {
+        values.set(setting, value);
+        return self();
+    }
+
+    private static <T> List<T> concat(List<T> first, List<T> second) {
+        return Stream.concat(first.stream(), second.stream()).toList();
     }
 }

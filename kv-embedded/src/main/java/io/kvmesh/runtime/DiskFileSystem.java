@@ -16,6 +16,7 @@ import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.FileStore;
 import java.nio.file.FileSystemException;
 import java.nio.file.Files;
+import java.nio.file.LinkOption;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
@@ -103,6 +104,17 @@ public final class DiskFileSystem implements FileSystem {
     @Override
     public void createDirectories(Path directory) throws IOException {
         Files.createDirectories(directory, ownerOnly(directory, "rwx------"));
+    }
+
+    /** Only its owner may enter the directory. */
+    @Override
+    public Path createUniqueDirectory(Path parent, String prefix) throws IOException {
+        return Files.createTempDirectory(parent, prefix);
+    }
+
+    @Override
+    public boolean haveSameOwner(Path one, Path other) throws IOException {
+        return Files.getOwner(one, LinkOption.NOFOLLOW_LINKS).equals(Files.getOwner(other, LinkOption.NOFOLLOW_LINKS));
     }
 
     @Override

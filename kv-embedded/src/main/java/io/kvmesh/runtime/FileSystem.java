@@ -16,6 +16,22 @@ public interface FileSystem {
     /** Creates the directory and its missing parents. No error if it is there. */
     void createDirectories(Path directory) throws IOException;
 
+    /** Creates a directory that no other caller gets, under a name that begins with the prefix. */
+    default Path createUniqueDirectory(Path parent, String prefix) throws IOException {
+        for (long number = 1; ; number++) {
+            Path directory = parent.resolve(prefix + number);
+            if (!exists(directory)) {
+                createDirectories(directory);
+                return directory;
+            }
+        }
+    }
+
+    /** Whether two entries belong to the same user. Links are not followed. */
+    default boolean haveSameOwner(Path one, Path other) throws IOException {
+        return true;
+    }
+
     /** The entries of a directory (files and directories), in the order of their names. */
     List<Path> list(Path directory) throws IOException;
 

@@ -5,13 +5,16 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.stream.Stream;
 import javax.net.ssl.SSLContext;
 import org.junit.jupiter.api.Test;
 
 class KvConfigTest {
     private static final Path DIRECTORY = Path.of("data");
+    private static final String SECRET = "0123456789abcdef".repeat(2);
 
     @Test
     void aDirectoryIsAllThatIsNeeded() {
@@ -220,12 +223,87 @@ class KvConfigTest {
     }
 
     @Test
-    void seedsNeedAnAddressOfTheirOwn() {
-        assertThatThrownBy(() -> KvConfig.builder()
-                        .directory(DIRECTORY)
-                        .seeds("127.0.0.1:7800")
+    void withoutBindAMemberListensAsItsSeedsDo() {
+        KvConfig local = mesh().seeds("localhost:7801", "[::1]:7802")
+                .sharedSecret(SECRET)
+                .build();
+        assertThat(addressesOf(local)).containsExactly("localhost:7801", "[::1]:7802", "localhost:0");
+        KvConfig.Builder remote = mesh().seeds("a.example:7900", "b.example:7900");
+        assertThatThrownBy(remote::build)
+                .hasMessageContaining("a seed is not a loopback address")
+                .hasMessageContaining("set sharedSecret");
+        assertThat(addressesOf(remote.sharedSecret(SECRET).build())).containsExactly("0.0.0.0:7900", "0.0.0.0:0");
+        assertThat(addressesOf(remote.build().toBuilder().dataless().build())).containsExactly("0.0.0.0:0");
+        assertThat(addressesOf(remote.advertise("host.example", 9000).build())).containsExactly("0.0.0.0:7900");
+        assertThat(addressesOf(remote.bind("127.0.0.1", 5).build())).containsExactly("127.0.0.1:5");
+    }
+
+    @Test
+    void withASupplierAloneOnlyAMemberThatAuthenticatesLeavesLoopback() {
+        KvConfig.Builder builder = mesh().seeds(List::of);
+        assertThat(addressesOf(builder.build())).containsExactly("127.0.0.1:7800", "127.0.0.1:0");
+        assertThat(addressesOf(builder.sharedSecret(SECRET).build())).containsExactly("0.0.0.0:7800", "0.0.0.0:0");
+        assertThat(mesh().ephemeral().build().bindHost()).isEmpty();
+    }
+
+    private static List<String> addressesOf(KvConfig config) {
+        return Stream.concat(
+                        Stream.of(config.bindHost().orElseThrow() + ":" + config.bindPort()),
+                        config.bindFallbacks().stream())
+                .toList();
+    }
+
+    @Test
+    void aSecretThatAloneProtectsANetworkMustBeLonger() {
+        String weak = SECRET.substring(1);
+        assertThat(mesh().seeds("127.0.0.1:7800").sharedSecret(weak).build().sharedSecret())
+                .containsExactly(weak);
+        assertThatThrownBy(() -> mesh().seeds("a.example:7800")
+                        .sharedSecret(SECRET, weak)
                         .build())
-                .hasMessageContaining("seeds are given but no bind address");
+                .hasMessageContaining("a sharedSecret of 31 characters must have at least 32")
+                .hasMessageNotContaining(weak);
+    }
+
+    @Test
+    void filesOfTlsNeedTheirCertificateAndTheirPort() throws Exception {
+        assertThatThrownBy(() -> mesh().tlsKey(DIRECTORY)
+                        .httpTls(SSLContext.getDefault())
+                        .httpTlsCertificate(DIRECTORY)
+                        .httpTokensFile(DIRECTORY)
+                        .build())
+                .hasMessageContaining("tlsKey is given without tlsCertificate")
+                .hasMessageContaining("httpTls and httpTlsCertificate are both given")
+                .hasMessageContaining("httpTlsCertificate is given without http")
+                .hasMessageContaining("httpTokensFile is given without http");
+    }
+
+    @Test
+    void anEphemeralMemberNeedsNoDirectoryAndForgetsSooner() {
+        KvConfig config = KvConfig.builder().ephemeral().build();
+        assertThat(config.temporary()).isTrue();
+        assertThat(config.gcGrace()).isEqualTo(Duration.ofHours(1));
+        assertThat(config.hintWindow()).isEqualTo(Duration.ofMinutes(10));
+        KvConfig chosen = mesh().gcGrace(Duration.ofDays(10)).ephemeral().build();
+        assertThat(chosen.temporary()).isFalse();
+        assertThat(chosen.gcGrace()).isEqualTo(Duration.ofDays(10));
+    }
+
+    @Test
+    void aDatalessMemberNeedsAMeshAndTakesNoPartInIt() {
+        assertThatThrownBy(() -> mesh().dataless()
+                        .weight(0)
+                        .replaces("00000000000000a7")
+                        .readLease(Duration.ofMillis(100))
+                        .build())
+                .hasMessageContaining("dataless is given but no bind address and no seeds")
+                .hasMessageContaining("leave out replaces")
+                .hasMessageContaining("leave out weight 0")
+                .hasMessageContaining("takes no readLease");
+    }
+
+    @Test
+    void aSeedHasAPort() {
         assertThatThrownBy(() -> mesh().bind("127.0.0.1", 0).seeds("localhost").build())
                 .hasMessageContaining("seed 'localhost' must be host:port");
     }
