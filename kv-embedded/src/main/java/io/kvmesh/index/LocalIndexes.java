@@ -18,6 +18,7 @@ import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.RandomSource;
 import io.kvmesh.runtime.Scheduler;
 import io.kvmesh.storage.Clearings;
+import io.kvmesh.storage.PartitionDrops;
 import io.kvmesh.storage.StorageConfig;
 import io.kvmesh.storage.StorageEngine;
 import io.kvmesh.storage.StoreDirectory;
@@ -81,6 +82,9 @@ public final class LocalIndexes {
     /** A disk that has failed may have lost a part of either log. */
     private boolean hasDiskFailed;
 
+    /** While partitions are partly dropped, the saved state lists no index as built, so a restart builds them again. */
+    private volatile boolean isDropping;
+
     private boolean closed;
 
     private record Defined(String mapName, List<IndexDefinition> indexes) {}
@@ -121,6 +125,7 @@ public final class LocalIndexes {
     /** Takes up the indexes of the last run. To be called before the store takes its first write. */
     public synchronized void open() {
         records.damages().beforeReplacing(this::beforeReplacing);
+        records.drops().listen(new DropListener());
         if (!IndexState.existsIn(files, directory)) {
             return;
         }
@@ -333,7 +338,7 @@ public final class LocalIndexes {
         List<Listed> listed = new ArrayList<>();
         for (IndexUpkeep upkeep : indexes.values()) {
             LocalIndex index = upkeep.index;
-            listed.add(new Listed(index.map, index.number, upkeep.isBuilt(), index.definition));
+            listed.add(new Listed(index.map, index.number, !isDropping && upkeep.isBuilt(), index.definition));
         }
         long generation = hasDiskFailed ? IndexState.NO_GENERATION : records.generation();
         IndexState state = new IndexState(records.nodeId(), generation, boot, isClosed, listed);
@@ -352,15 +357,52 @@ public final class LocalIndexes {
         if (affected.isEmpty()) {
             return;
         }
+        affected.forEach(IndexUpkeep::abandon);
+        saveBeforeUncovering();
+    }
+
+    /** The file must know before the engine uncovers older records, whose entries were removed. */
+    private void saveBeforeUncovering() {
         if (closed) {
             throw new StoreClosedException("the indexes in " + directory + " were closed");
         }
-        affected.forEach(IndexUpkeep::abandon);
         job().runSoon();
         try {
             save(false);
         } catch (IOException e) {
             throw notWritten(e);
+        }
+    }
+
+    /** The indexes go on serving during a drop, since no query asks for its partitions. */
+    private final class DropListener implements PartitionDrops.Listener {
+        @Override
+        public void beforeDrop() {
+            synchronized (LocalIndexes.this) {
+                isDropping = true;
+                try {
+                    if (!indexes.isEmpty()) {
+                        saveBeforeUncovering();
+                    }
+                } catch (KvException e) {
+                    isDropping = false;
+                    throw e;
+                }
+            }
+        }
+
+        @Override
+        public void onDropComplete() {
+            isDropping = false;
+        }
+
+        @Override
+        public void onDropInterrupted() {
+            for (IndexUpkeep upkeep : indexes.values()) {
+                upkeep.abandon();
+                job().runSoon();
+            }
+            isDropping = false;
         }
     }
 

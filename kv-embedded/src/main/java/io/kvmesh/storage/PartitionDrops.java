@@ -17,6 +17,21 @@ public final class PartitionDrops {
     private final Runnable flush;
     private final Runnable ensureOpen;
 
+    /**
+     * Follows each drop that finds something to remove. Until such a drop is complete, a key can show a cell that a
+     * removed table had superseded. After a crash, neither end is reported.
+     */
+    public interface Listener {
+        /** Called before the first table changes. If this throws, the drop fails and has removed nothing. */
+        default void beforeDrop() {}
+
+        /** Nothing is left of the partitions. Must not throw. */
+        default void onDropComplete() {}
+
+        /** The drop has failed or was stopped, and superseded cells may stay. Must not throw. */
+        default void onDropInterrupted() {}
+    }
+
     /** @param flush writes memtables to tables, and returns when that is done */
     PartitionDrops(int partitionCount, StorageOpening opening, Damages damages, Runnable flush, Runnable ensureOpen) {
         this.partitionCount = partitionCount;
@@ -26,6 +41,11 @@ public final class PartitionDrops {
         this.damages = damages;
         this.flush = flush;
         this.ensureOpen = ensureOpen;
+    }
+
+    /** Sets the one listener, before the first drop. */
+    public void listen(Listener listener) {
+        rewrites.listen(listener);
     }
 
     /** As {@link #dropPartitions(BitSet)}, of the partitions from a first to a last one. */

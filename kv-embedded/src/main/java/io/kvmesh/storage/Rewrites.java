@@ -24,6 +24,7 @@ final class Rewrites {
     private final MapRegistry maps;
     private final Compactor compactor;
     private final ReentrantLock lock = new ReentrantLock();
+    private volatile PartitionDrops.Listener listener = new PartitionDrops.Listener() {};
 
     // Guarded by the lock, and empty unless partitions are being dropped:
     private @Nullable DroppedPartitions dropping;
@@ -33,11 +34,17 @@ final class Rewrites {
     private final Set<Long> clean = new HashSet<>();
 
     private final Set<Long> damagedOnce = new HashSet<>();
+    /** Whether the listener waits for the end of a drop. */
+    private boolean isAnnounced;
 
     Rewrites(Clock clock, MapRegistry maps, Compactor compactor) {
         this.clock = clock;
         this.maps = maps;
         this.compactor = compactor;
+    }
+
+    void listen(PartitionDrops.Listener newListener) {
+        listener = newListener;
     }
 
     /** Whether {@link #dropSome} has begun with these, and has not ended. */
@@ -67,10 +74,15 @@ final class Rewrites {
             }
             Running next = removal == null ? nextRemoval(dropped) : removal;
             if (next == null) {
+                announceEnd(listener::onDropComplete);
                 stopDropping();
                 return OptionalLong.empty();
             }
             removal = next;
+            if (!isAnnounced) {
+                listener.beforeDrop();
+                isAnnounced = true;
+            }
             long beganNanos = clock.monotonicNanos();
             long bytes = remove(next);
             return OptionalLong.of(compactor.pauseNanos(bytes, clock.monotonicNanos() - beganNanos));
@@ -86,6 +98,7 @@ final class Rewrites {
     void stopDropping() {
         lock.lock();
         try {
+            announceEnd(listener::onDropInterrupted);
             if (removal != null) {
                 compactor.giveUp(removal, new IOException("partitions are not dropped any more"));
             }
@@ -95,6 +108,13 @@ final class Rewrites {
             damagedOnce.clear();
         } finally {
             lock.unlock();
+        }
+    }
+
+    private void announceEnd(Runnable announcement) {
+        if (isAnnounced) {
+            isAnnounced = false;
+            announcement.run();
         }
     }
 

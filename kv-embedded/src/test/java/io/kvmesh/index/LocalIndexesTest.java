@@ -287,4 +287,57 @@ class LocalIndexesTest {
         assertThat(results()).isEmpty();
         assertThat(indexes.stats().skippedValues()).isOne();
     }
+
+    /** Leaves "Oslo" in the table that a drop removes first, and "Rome" below it in another one. */
+    private void dropTheNewerOfTwoTables() {
+        build();
+        write("a", "Rome", 1);
+        engine.flush();
+        write("a", "Oslo", 2);
+        BitSet all = new BitSet();
+        all.set(0);
+        assertThat(engine.drops().dropSome(all)).isPresent();
+        Cell uncovered = engine.read(MAP.id(), mutation("a", "Rome", 1).key());
+        assertThat(uncovered).isEqualTo(mutation("a", "Rome", 1).cell());
+    }
+
+    @Test
+    void recordsThatAStoppedDropHasUncoveredAreFound() {
+        dropTheNewerOfTwoTables();
+
+        engine.drops().stopDropping();
+
+        assertThat(read().page()).isNull();
+        work();
+        assertThat(results()).containsExactly("Rome a");
+    }
+
+    @Test
+    void recordsThatADropHasUncoveredBeforeARestartAreFound() throws IOException {
+        dropTheNewerOfTwoTables();
+
+        // A kill would leave this file.
+        assertThat(IndexState.load(files, config.directory().resolve("index")).indexes())
+                .singleElement()
+                .matches(index -> !index.isBuilt());
+        indexes.close();
+        engine.close();
+        reopen("boot");
+
+        work();
+        assertThat(results()).containsExactly("Rome a");
+    }
+
+    @Test
+    void aCompleteDropNeedsNoBuild() {
+        dropTheNewerOfTwoTables();
+
+        engine.drops().dropPartitions(0, 0);
+
+        assertThat(results()).isEmpty();
+        indexes.close();
+        engine.close();
+        reopen("boot");
+        assertThat(results()).isEmpty();
+    }
 }
