@@ -39,6 +39,9 @@ import org.slf4j.LoggerFactory;
  *
  * <p>A member reads the options of a map when an application asks for an index, when a request names an index that the
  * member does not know, and every few seconds. It does none of that before the first index of the mesh is created.
+ *
+ * <p>A member keeps an index until the options say that it was dropped, and writes it back into options that have lost
+ * it.
  */
 public final class IndexCatalog {
     static final int INDEXES_PER_MAP_MAX = 16;
@@ -59,6 +62,9 @@ public final class IndexCatalog {
     private final AtomicReference<@Nullable Job> job = new AtomicReference<>();
     private final AtomicBoolean isAllDue = new AtomicBoolean();
     private final Set<MapId> due = new ConcurrentSkipListSet<>();
+
+    /** The maps whose options lack an index that this member has. */
+    private final Set<MapId> incomplete = new ConcurrentSkipListSet<>();
 
     /** The stored names of dropped maps whose options are to be deleted. */
     private final Set<String> obsolete = new ConcurrentSkipListSet<>();
@@ -127,31 +133,29 @@ public final class IndexCatalog {
 
     /** Returns the index that serves a definition, which is added for all members if there is none. */
     IndexDefinition create(MapDescriptor map, IndexDefinition asked) {
-        IndexDefinition found = serving(definitions(map), asked);
+        IndexDefinition found = MapOptions.serving(definitions(map), asked);
         while (found == null) {
             client.requireNoOlderMember();
-            options().compute(map.name(), (name, bytes) -> added(map, MapOptions.of(bytes), asked));
+            options().compute(map.name(), (name, bytes) -> added(map, restored(map, bytes), asked));
             // Null if another caller has dropped it at once.
-            found = serving(read(map), asked);
+            found = MapOptions.serving(read(map), asked);
             client.tellAll(map, NO_INDEX);
         }
         return found;
     }
 
     private static byte @Nullable [] added(MapDescriptor map, MapOptions present, IndexDefinition asked) {
-        List<IndexDefinition> indexes = new ArrayList<>(present.indexes());
-        if (serving(indexes, asked) == null) {
-            if (indexes.size() >= INDEXES_PER_MAP_MAX) {
-                throw new IllegalArgumentException("map '" + map.givenName() + "' has " + INDEXES_PER_MAP_MAX
-                        + " indexes, which is the limit; drop one of " + indexes);
-            }
-            indexes.add(asked);
+        List<IndexDefinition> indexes = present.indexes();
+        if (indexes.size() >= INDEXES_PER_MAP_MAX && MapOptions.serving(indexes, asked) == null) {
+            throw new IllegalArgumentException("map '" + map.givenName() + "' has " + indexes.size() + " indexes, and "
+                    + INDEXES_PER_MAP_MAX + " is the limit; drop one of " + indexes);
         }
-        return present.withIndexes(indexes).bytes();
+        return present.with(asked).bytes();
     }
 
-    private static @Nullable IndexDefinition serving(List<IndexDefinition> indexes, IndexDefinition asked) {
-        return indexes.stream().filter(each -> each.serves(asked)).findFirst().orElse(null);
+    /** The stored options of a map, and the indexes that they have lost. */
+    private MapOptions restored(MapDescriptor map, byte @Nullable [] bytes) {
+        return MapOptions.of(bytes).restoring(known(map));
     }
 
     /** Removes some indexes of a map from all members, and returns whether there were any. */
@@ -159,13 +163,10 @@ public final class IndexCatalog {
         if (definitions(map).stream().noneMatch(isDropped)) {
             return false;
         }
-        options().compute(map.name(), (name, bytes) -> {
-            MapOptions present = MapOptions.of(bytes);
-            return present.withIndexes(present.indexes().stream()
-                            .filter(isDropped.negate())
-                            .toList())
-                    .bytes();
-        });
+        options()
+                .compute(
+                        map.name(),
+                        (name, bytes) -> restored(map, bytes).without(isDropped).bytes());
         read(map);
         client.tellAll(map, NO_INDEX);
         return true;
@@ -219,10 +220,14 @@ public final class IndexCatalog {
     }
 
     private synchronized List<IndexDefinition> apply(MapDescriptor map, long read, byte @Nullable [] bytes) {
-        List<IndexDefinition> indexes = MapOptions.of(bytes).indexes();
+        List<IndexDefinition> indexes = restored(map, bytes).indexes();
         if (read > applied.getOrDefault(map.id(), 0L)) {
             applied.put(map.id(), read);
             local.define(map, indexes);
+            if (indexes.size() > MapOptions.of(bytes).indexes().size()) {
+                incomplete.add(map.id());
+                job().runSoon();
+            }
         }
         return indexes;
     }
@@ -271,6 +276,13 @@ public final class IndexCatalog {
             boolean isAll = isRound || !hasReadAll;
             List<CompletableFuture<?>> begun = new ArrayList<>();
             for (MapDescriptor map : local.storedMaps()) {
+                if (incomplete.remove(map.id())) {
+                    logFailure(options()
+                            .async()
+                            .compute(
+                                    map.name(),
+                                    (name, bytes) -> restored(map, bytes).bytes()));
+                }
                 if ((due.remove(map.id()) || isAll) && isOfUsers.test(map)) {
                     long read = reads.incrementAndGet();
                     begun.add(options().async().get(map.name()).thenAccept(bytes -> apply(map, read, bytes)));

@@ -11,6 +11,8 @@ import io.kvmesh.api.KeyRange;
 import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.KvIndex;
 import io.kvmesh.api.KvMap;
+import io.kvmesh.api.MapSpec;
+import io.kvmesh.api.TypeRef;
 import io.kvmesh.api.UnavailableException;
 import io.kvmesh.testkit.CrashKind;
 import io.kvmesh.testkit.DiskImage;
@@ -293,6 +295,40 @@ class IndexFaultsTest {
             assertThat(byCity.awaitReady(Duration.ofSeconds(1))).isFalse();
             slow.disk().faults().clear();
             cluster.runUntil("a member is safe", slow.store().admin()::isSafe, LIMIT);
+        }
+    }
+
+    private static KvMap<Integer, Map<String, String>> people(SimCluster cluster, int member) {
+        return cluster.member(member)
+                .store()
+                .map(MapSpec.of("people", Integer.class, new TypeRef<Map<String, String>>() {}));
+    }
+
+    @Test
+    void theIndexesOfBothSidesOutlastAMergeOfRingsAndADropStillHolds() {
+        try (SimCluster cluster = SimCluster.of(2).seed(1)) {
+            cluster.network().isolate(1);
+            cluster.members().forEach(SimMember::start);
+            cluster.settle();
+            people(cluster, 0).set(0, Map.of("city", "Rome", "job", "cook"));
+            people(cluster, 1).set(1, Map.of("city", "Rome", "job", "cook"));
+            KvIndex<Integer, Map<String, String>, String> byCity =
+                    people(cluster, 0).index(Field.named("city", String.class));
+            KvIndex<Integer, Map<String, String>, String> byJob =
+                    people(cluster, 1).index(Field.named("job", String.class));
+
+            cluster.network().heal();
+            cluster.awaitAllAlive();
+            cluster.runFor(Duration.ofSeconds(40));
+
+            assertThat(byCity.equalTo("Rome").keys()).containsExactly(0, 1);
+            assertThat(byJob.equalTo("cook").keys()).containsExactly(0, 1);
+
+            people(cluster, 0).index(Field.named("job", String.class)).drop();
+            cluster.runFor(Duration.ofSeconds(40));
+
+            assertThatThrownBy(() -> byJob.equalTo("cook").count()).hasMessageContaining("was dropped");
+            assertThat(byCity.equalTo("Rome").count()).isEqualTo(2);
         }
     }
 }
