@@ -51,6 +51,9 @@ public final class Sweeper {
         /** Nearly all of one while the store is idle, and half of one while it serves calls. */
         URGENT(0, 1),
 
+        /** A tenth of one. */
+        STEADY(9, 9),
+
         /** One percent of one. */
         BACKGROUND(99, 99);
 

@@ -324,7 +324,7 @@ final class Compactor {
         }
         CompactionPicker picker = pickerOf(map);
         Optional<CompactionPick> pick = picker.pick(
-                        facts, free::containsKey, this::isRewritable, limitsOf(map), pastMicros.getAsLong())
+                        facts, free::containsKey, this::isRewritable, limitsOf(map), expiredUntilMicros(map))
                 .or(() -> map.overwrites().pick(free.keySet()));
         if (pick.isEmpty()) {
             return beginWithExpiredValues(map, free.keySet(), picker);
@@ -340,7 +340,7 @@ final class Compactor {
     /** Rewrites one table alone, which needs room only for what has not expired. The caller holds the monitor. */
     private @Nullable Running beginWithExpiredValues(MapStore map, Set<Long> free, CompactionPicker picker)
             throws IOException {
-        long nowMicros = pastMicros.getAsLong();
+        long nowMicros = expiredUntilMicros(map);
         ExpiredValues expired = map.expiredValues();
         for (TableReader table : map.view().tables()) {
             if (free.contains(table.tableId())
@@ -374,7 +374,7 @@ final class Compactor {
                 map.tableOptions(),
                 map.descriptor().id());
         Running begun = new Running(new CompactionJob(
-                map, pick, inputs, sink, limitsOf(map), pastMicros.getAsLong(), partitionsOfShard, dropped, syncing));
+                map, pick, inputs, sink, limitsOf(map), expiredUntilMicros(map), partitionsOfShard, dropped, syncing));
         try {
             running.add(begun);
             busy.addAll(pick.tableIds());
@@ -409,6 +409,10 @@ final class Compactor {
 
     CompactionPicker pickerOf(MapStore map) {
         return new CompactionPicker(config.limits().optionsOf(map.policy()), config.partitions());
+    }
+
+    private long expiredUntilMicros(MapStore map) {
+        return Math.min(pastMicros.getAsLong(), map.expiredKeptFromMicros - 1);
     }
 
     /** Deletions are remembered for gc grace, and until all replicas have them. */

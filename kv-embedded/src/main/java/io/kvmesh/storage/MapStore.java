@@ -45,6 +45,9 @@ final class MapStore {
     private volatile StoreRules rules = StoreRules.NONE;
     private volatile @Nullable SiblingRule siblingRule;
 
+    /** See {@link StorageEngine#keepExpiredValues}. */
+    volatile long expiredKeptFromMicros = Long.MAX_VALUE;
+
     MapStore(
             MapDescriptor descriptor,
             MapView view,

@@ -245,6 +245,17 @@ public final class StorageEngine implements AutoCloseable {
         compactor.pastForAll(wallMicros);
     }
 
+    /**
+     * Lets compaction keep the values of a map that expire at a wall time or later, for a reader that has yet to find
+     * them. {@link Long#MAX_VALUE} ends that. No effect if there is no such map.
+     */
+    public void keepExpiredValues(MapId map, long fromMicros) {
+        MapStore store = maps.find(map);
+        if (store != null) {
+            store.expiredKeptFromMicros = fromMicros;
+        }
+    }
+
     /** From where merges learn which deletions all replicas have; until then they remember all. */
     public void repairedUntil(RepairedUntil source) {
         compactor.repairedUntil(source);

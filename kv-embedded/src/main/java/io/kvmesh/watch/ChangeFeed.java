@@ -26,8 +26,9 @@ import org.jspecify.annotations.Nullable;
  * Notes each cell that this replica stores in one map, for the watches of all members. Guarded by its own monitor,
  * under which it calls nothing that waits.
  *
- * <p>The feed keeps no state for a watch but its waiting request. A write adds a notice and hands the waiting requests
- * that match to another thread, so it does the same work however slow a watch is.
+ * <p>The feed keeps no notices for a watch, only its last request. A write adds a notice and hands the waiting requests
+ * that match to another thread, so it does the same work however slow a watch is. Notices of expiries do wait for the
+ * watches that want them, since any number of values can expire at once.
  */
 final class ChangeFeed {
     /** The feed ends so long after the last request. The same holds for previous cells and for expiries. */
@@ -43,6 +44,15 @@ final class ChangeFeed {
 
     private static final int EXPIRIES_AT_ONCE = 4_096;
 
+    /** Expiries do not wait for a watch that has not asked for so long, because its listener blocks. */
+    private static final long READER_NANOS_MAX = TimeUnit.SECONDS.toNanos(10);
+
+    /** How long expiries wait for a watch, and a walk for the expiries, before they look again. */
+    private static final long EXPIRY_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+
+    /** Compaction keeps an expired value for a walk, but no longer than this. */
+    private static final long KEPT_MICROS_MAX = TimeUnit.HOURS.toMicros(1);
+
     private final MapDescriptor map;
     private final long run;
     private final StorageEngine engine;
@@ -55,12 +65,16 @@ final class ChangeFeed {
     private final Map<Key, List<Waiting>> waitingForKey = new HashMap<>();
     private final List<Waiting> waitingForRange = new ArrayList<>();
 
+    /** The last request of each watch that wants expiries. */
+    private final Map<Asker, Waiting> expiryReaders = new HashMap<>();
+
     /** Held while the rule is changed, which waits for the engine's append lock. */
     private final Object tapLock = new Object();
 
     private volatile @Nullable Tap tap;
     private @Nullable ExpiryQueue expiries;
     private Sweeper.@Nullable Walk walk;
+    private long lookedAtMicros;
     private long askedNanos;
     private long previousAskedNanos;
     private long expiryAskedNanos;
@@ -129,7 +143,7 @@ final class ChangeFeed {
             if (closed) {
                 return false;
             }
-            noteWants(request, nowNanos);
+            noteWants(next, nowNanos);
             Waiting before = waiting.get(next.asker());
             if (before != null && before.request.number() > request.number()) {
                 return true;
@@ -150,7 +164,8 @@ final class ChangeFeed {
         return true;
     }
 
-    private void noteWants(ChangeRequest request, long nowNanos) {
+    private void noteWants(Waiting asked, long nowNanos) {
+        ChangeRequest request = asked.request;
         askedNanos = nowNanos;
         if (request.wantsPrevious()) {
             previousAskedNanos = nowNanos;
@@ -159,6 +174,9 @@ final class ChangeFeed {
             return;
         }
         expiryAskedNanos = nowNanos;
+        if (request.run() == run && (expiryReaders.size() < WAITING_MAX || expiryReaders.containsKey(asked.asker()))) {
+            expiryReaders.put(asked.asker(), asked);
+        }
         ChangeRequest.Listing listing = request.listing();
         if (expiries == null) {
             expiries = new ExpiryQueue(request.recentMicros(), ExpiryQueue.KEYS_MAX);
@@ -277,6 +295,7 @@ final class ChangeFeed {
             List.copyOf(waiting.values()).stream()
                     .filter(asked -> nowNanos - asked.sinceNanos > WAIT_NANOS_MAX)
                     .forEach(this::unpark);
+            expiryReaders.values().removeIf(asked -> nowNanos - asked.sinceNanos > READER_NANOS_MAX);
             if (nowNanos - expiryAskedNanos > LINGER_NANOS) {
                 stopExpiries();
             }
@@ -324,6 +343,9 @@ final class ChangeFeed {
     }
 
     private void stopExpiries() {
+        if (expiries != null) {
+            engine.keepExpiredValues(map.id(), Long.MAX_VALUE);
+        }
         expiries = null;
         if (walk != null) {
             walk.cancel();
@@ -331,27 +353,45 @@ final class ChangeFeed {
         }
     }
 
-    /** Adds a notice for each value that has expired, and returns whether more are due. May read the disk. */
-    boolean noticeExpiries(long nowMicros) {
+    /**
+     * Adds a notice for each value that has expired. May read the disk.
+     *
+     * @return after how many nanoseconds further values are due; {@link Long#MAX_VALUE} if none is known to be
+     */
+    long noticeExpiries(long nowMicros) {
+        long slowest = prepareExpiries(nowMicros);
         for (int i = 0; i < EXPIRIES_AT_ONCE; i++) {
-            ExpiryQueue.Expired expired = nextExpired(nowMicros);
+            ExpiryQueue.Expired expired;
+            synchronized (this) {
+                if (expiries != null && log.isFarBehind(slowest)) {
+                    return EXPIRY_PAUSE_NANOS;
+                }
+                expired = expiries == null ? null : expiries.poll(nowMicros);
+            }
             if (expired == null) {
-                return false;
+                return Long.MAX_VALUE;
             }
             noticeExpiry(expired, nowMicros);
         }
-        return true;
+        return 0;
     }
 
-    private synchronized ExpiryQueue.@Nullable Expired nextExpired(long nowMicros) {
+    /** Begins a walk if one is due, and returns the position of the slowest watch for which expiries wait. */
+    private synchronized long prepareExpiries(long nowMicros) {
         ExpiryQueue queue = expiries;
-        if (queue == null) {
-            return null;
+        if (queue != null) {
+            lookedAtMicros = nowMicros;
+            long neededMicros = Math.min(nowMicros, queue.neededFromMicros());
+            engine.keepExpiredValues(map.id(), Math.max(neededMicros, nowMicros - KEPT_MICROS_MAX));
+            if (queue.needsWalk(nowMicros)) {
+                walk = sweeper.walk(map.id(), Sweeper.Pace.STEADY, 0, new Collector(queue, queue.beginWalk()));
+            }
         }
-        if (walk == null && queue.needsWalk(nowMicros)) {
-            walk = sweeper.walk(map.id(), Sweeper.Pace.BACKGROUND, 0, new Collector(queue, queue.beginWalk()));
-        }
-        return queue.poll(nowMicros);
+        return expiryReaders.values().stream()
+                .mapToLong(asked -> asked.request.position())
+                .filter(position -> position >= log.first())
+                .min()
+                .orElse(Long.MAX_VALUE);
     }
 
     private void noticeExpiry(ExpiryQueue.Expired expired, long nowMicros) {
@@ -433,6 +473,7 @@ final class ChangeFeed {
     private final class Collector implements Sweeper.Visitor {
         private final ExpiryQueue queue;
         private final long sinceMicros;
+        private boolean isAhead;
 
         Collector(ExpiryQueue queue, long sinceMicros) {
             this.queue = queue;
@@ -445,14 +486,28 @@ final class ChangeFeed {
             if (expiryMicros != Cell.NEVER && expiryMicros >= sinceMicros) {
                 Key key = cursor.key();
                 synchronized (ChangeFeed.this) {
-                    queue.offer(key, cursor.version(), expiryMicros);
+                    queue.onWalked(key, cursor.version(), expiryMicros, lookedAtMicros);
+                    isAhead = queue.hasManyOverdue();
                 }
             }
         }
 
         @Override
+        public boolean isFull() {
+            return isAhead;
+        }
+
+        @Override
+        public long onStepEnd() {
+            long pauseNanos = isAhead ? EXPIRY_PAUSE_NANOS : 0;
+            isAhead = false;
+            return pauseNanos;
+        }
+
+        @Override
         public void onEnd() {
             synchronized (ChangeFeed.this) {
+                queue.endWalk();
                 if (queue.equals(expiries)) {
                     walk = null;
                 }

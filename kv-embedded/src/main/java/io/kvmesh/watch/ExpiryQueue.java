@@ -3,6 +3,7 @@ package io.kvmesh.watch;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.Version;
+import java.util.ArrayDeque;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.Map;
@@ -13,9 +14,14 @@ import org.jspecify.annotations.Nullable;
 /**
  * The keys of a map that expire next on this replica. Not safe for several threads.
  *
- * <p>The queue gets each cell that is written, and each cell of a walk over the map. When it is full it drops its last
- * key and lowers its horizon to that key's expiry. Once it has room again, another walk collects the keys from the
- * horizon on. So a map with few expiring keys is walked once.
+ * <ol>
+ *   <li>The queue gets each cell that is written, and each cell of a walk over the map.
+ *   <li>When it is full it drops the keys with the latest expiry, and lowers its <em>horizon</em> to that expiry. Once
+ *       it has room again, another walk collects the keys from the horizon on. So a map with few expiring keys is
+ *       walked once.
+ *   <li>Values that have expired when the walk meets them are <em>overdue</em>. They need no order, and the walk pauses
+ *       until they are polled. So each walk deals with all that has expired before it began, however much that is.
+ * </ol>
  */
 final class ExpiryQueue {
     static final int KEYS_MAX = 1 << 17;
@@ -25,6 +31,14 @@ final class ExpiryQueue {
     private final Map<Key, Entry> byKey = new HashMap<>();
     private final TreeSet<Entry> byTime = new TreeSet<>(
             Comparator.<Entry>comparingLong(entry -> entry.dueMicros).thenComparing(entry -> entry.key));
+
+    private final ArrayDeque<Expired> overdue = new ArrayDeque<>();
+
+    /** The expiry from which the present walk collects keys; {@link #NO_HORIZON} between walks. */
+    private long walkSinceMicros = NO_HORIZON;
+
+    /** More keys than the queue holds expire at this very time, so a walk before then would keep none. */
+    private long crowdedMicros = NO_HORIZON;
 
     /** Keys that expire at this time or later may be missing. */
     private long horizonMicros;
@@ -89,9 +103,31 @@ final class ExpiryQueue {
         byKey.put(key, entry);
         byTime.add(entry);
         if (byKey.size() > keysMax) {
-            Entry last = Objects.requireNonNull(byTime.pollLast());
-            byKey.remove(last.key);
-            horizonMicros = Math.min(horizonMicros, last.dueMicros);
+            lowerHorizon(byTime.last().dueMicros);
+        }
+    }
+
+    /** Takes a cell that the walk has met. */
+    void onWalked(Key key, Version version, long expiryMicros, long nowMicros) {
+        if (expiryMicros > nowMicros || expiryMicros >= horizonMicros || byKey.containsKey(key)) {
+            offer(key, version, expiryMicros);
+        } else if (overdue.size() < keysMax) {
+            overdue.add(new Expired(key, version, expiryMicros));
+        } else {
+            lowerHorizon(expiryMicros);
+        }
+    }
+
+    /** Whether the walk is to pause. */
+    boolean hasManyOverdue() {
+        return overdue.size() > keysMax / 4;
+    }
+
+    /** Keeps no key at the horizon, which the next walk would bring a second time. */
+    private void lowerHorizon(long micros) {
+        horizonMicros = Math.min(horizonMicros, micros);
+        while (!byTime.isEmpty() && byTime.last().dueMicros >= horizonMicros) {
+            byKey.remove(Objects.requireNonNull(byTime.pollLast()).key);
         }
     }
 
@@ -106,7 +142,7 @@ final class ExpiryQueue {
             }
             offer(entry.key, entry.version, entry.expiryMicros);
         }
-        return null;
+        return overdue.poll();
     }
 
     /** The next walk is to find the values again that have expired since a time. */
@@ -116,14 +152,27 @@ final class ExpiryQueue {
 
     boolean needsWalk(long nowMicros) {
         boolean hasDueKeys = !byTime.isEmpty() && byTime.first().dueMicros <= nowMicros;
+        boolean hasRoom = byKey.size() <= keysMax / 2 && horizonMicros != crowdedMicros;
         return horizonMicros != NO_HORIZON
-                && (byKey.size() <= keysMax / 2 || (horizonMicros <= nowMicros && !hasDueKeys));
+                && walkSinceMicros == NO_HORIZON
+                && (hasRoom || (horizonMicros <= nowMicros && !hasDueKeys));
     }
 
-    /** Returns the expiry from which the walk is to {@link #offer} cells. */
+    /** Returns the expiry from which the walk is to bring cells to {@link #onWalked}. */
     long beginWalk() {
-        long sinceMicros = horizonMicros;
+        walkSinceMicros = horizonMicros;
         horizonMicros = NO_HORIZON;
-        return sinceMicros;
+        return walkSinceMicros;
+    }
+
+    void endWalk() {
+        crowdedMicros = horizonMicros == walkSinceMicros ? horizonMicros : NO_HORIZON;
+        walkSinceMicros = NO_HORIZON;
+    }
+
+    /** The least expiry that a walk may still have to find on the disk. Any key in the queue can be dropped again. */
+    long neededFromMicros() {
+        long firstMicros = byTime.isEmpty() ? NO_HORIZON : byTime.first().dueMicros;
+        return Math.min(firstMicros, Math.min(horizonMicros, walkSinceMicros));
     }
 }

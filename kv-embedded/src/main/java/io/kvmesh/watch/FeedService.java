@@ -327,7 +327,7 @@ final class FeedService {
             return Job.WHEN_ASKED;
         }
         // A watch that begins to ask for expiries does not wake the job.
-        return feed.noticeExpiries(hlc.nowMicros()) ? 0 : EXPIRY_LOOK_NANOS;
+        return Math.min(feed.noticeExpiries(hlc.nowMicros()), EXPIRY_LOOK_NANOS);
     }
 
     private void refuse(NodeId from, ChangeRequest request, KvException reason) {

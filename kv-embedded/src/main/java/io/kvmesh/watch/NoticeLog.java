@@ -42,6 +42,12 @@ final class NoticeLog {
         return ring[indexOf(position, ring)];
     }
 
+    /** Whether a reader at a position has lost no notice yet, but is so far behind that it soon might. */
+    boolean isFarBehind(long position) {
+        long behind = end - position;
+        return position >= first && (behind >= NOTICES_MAX / 4 || (bytes >= BYTES_MAX / 2 && 4 * behind > end - first));
+    }
+
     void add(Notice notice) {
         while (first < end && (end - first == NOTICES_MAX || bytes + smallBytes(notice) > BYTES_MAX)) {
             dropFirst();

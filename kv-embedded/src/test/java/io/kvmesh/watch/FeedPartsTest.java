@@ -8,6 +8,7 @@ import io.kvmesh.model.NodeId;
 import io.kvmesh.model.Version;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
@@ -61,6 +62,7 @@ class FeedPartsTest {
                         .map(i -> 1 + i * 7 % 50)
                         .filter(expiry -> expiry >= since)
                         .forEach(expiry -> queue.offer(key(expiry), version(0), expiry));
+                queue.endWalk();
             }
             for (ExpiryQueue.Expired next = queue.poll(now); next != null; next = queue.poll(now)) {
                 assertThat(next.expiryMicros()).isEqualTo(now);
@@ -84,5 +86,43 @@ class FeedPartsTest {
 
         assertThat(queue.poll(19)).isNull();
         assertThat(queue.poll(20)).isEqualTo(new ExpiryQueue.Expired(key(0), version(2), 20));
+    }
+
+    @Test
+    void moreValuesThanTheQueueHoldsExpireAtOneMomentAndEachIsPolledOnce() {
+        ExpiryQueue queue = new ExpiryQueue(0, 8);
+        List<Key> expired = new ArrayList<>();
+        List<Long> walked = new ArrayList<>();
+        for (long now = 5; now <= 12; now++) {
+            assertThat(queue.neededFromMicros() <= 10).isEqualTo(expired.isEmpty());
+            if (queue.needsWalk(now)) {
+                walked.add(now);
+                assertThat(queue.beginWalk()).isLessThanOrEqualTo(10);
+                for (int i = 0; i < 50; i++) {
+                    queue.onWalked(key(i), version(0), 10, now);
+                    while (queue.hasManyOverdue()) {
+                        expired.add(Objects.requireNonNull(queue.poll(now)).key());
+                    }
+                }
+                queue.endWalk();
+            }
+            for (ExpiryQueue.Expired next = queue.poll(now); next != null; next = queue.poll(now)) {
+                expired.add(next.key());
+            }
+        }
+
+        assertThat(expired).hasSize(50).doesNotHaveDuplicates();
+        assertThat(walked).containsExactly(5L, 6L, 10L);
+    }
+
+    @Test
+    void overdueValuesBeyondTheBoundAreLeftToTheNextWalk() {
+        ExpiryQueue queue = new ExpiryQueue(0, 8);
+        assertThat(queue.beginWalk()).isZero();
+        IntStream.range(0, 9).forEach(i -> queue.onWalked(key(i), version(0), 10 + i, 100));
+        queue.endWalk();
+
+        assertThat(queue.needsWalk(100)).isTrue();
+        assertThat(queue.beginWalk()).isEqualTo(18);
     }
 }
