@@ -26,6 +26,14 @@ public interface MapScan {
         }
     }
 
+    /**
+     * Gives each further page a quarter of the operation timeout, for a caller that goes on at a lower level when this
+     * scan fails. Returns this scan.
+     */
+    default MapScan brief() {
+        return this;
+    }
+
     /** The next keys with their cells; empty at the end. */
     List<Found> nextRecords();
 

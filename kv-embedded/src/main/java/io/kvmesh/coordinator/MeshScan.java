@@ -43,6 +43,12 @@ final class MeshScan implements MapScan {
     }
 
     @Override
+    public MapScan brief() {
+        reader.shortenTimeout();
+        return this;
+    }
+
+    @Override
     public List<Found> nextRecords() {
         return nextFound(Want.CELLS);
     }

@@ -37,11 +37,18 @@ final class PageReader {
     private final CoordinatorContext context;
     private final MapDescriptor map;
     private final ConsistencyLevel level;
+    private long timeoutNanos;
 
     PageReader(CoordinatorContext context, MapDescriptor map, ConsistencyLevel level) {
         this.context = context;
         this.map = map;
         this.level = level;
+        this.timeoutNanos = context.operationTimeoutNanos();
+    }
+
+    /** See {@link MapScan#brief}. */
+    void shortenTimeout() {
+        timeoutNanos = context.operationTimeoutNanos() / 4;
     }
 
     /** Asks some replicas, the nearest first, all of which must answer. */
@@ -134,7 +141,7 @@ final class PageReader {
             if (context.clock().monotonicNanos() - deadlineNanos >= 0 || failed == null) {
                 throw new ReadTimeoutException("a page of map '" + map.name() + "' at " + level
                         + " was not read within "
-                        + context.operationTimeoutNanos() / 1_000_000 + " ms"
+                        + timeoutNanos / 1_000_000 + " ms"
                         + (failed == null ? "" : "; member " + failed.replica() + " " + failed.reason())
                         + ". Scan again.");
             }
@@ -145,7 +152,7 @@ final class PageReader {
     }
 
     long deadlineFromNow() {
-        return context.clock().monotonicNanos() + context.operationTimeoutNanos();
+        return context.clock().monotonicNanos() + timeoutNanos;
     }
 
     /** Returns the replicas whose reply is overdue; none only if all loads have ended or the deadline has passed. */
@@ -204,7 +211,9 @@ final class PageReader {
 
     private @Nullable Cell read(Key key) {
         if (map.hasSiblings()) {
-            return SiblingRead.read(SiblingCall.of(context, map, key, SiblingLevel.strict(level)), List.of())
+            SiblingCall call = SiblingCall.of(context, map, key, SiblingLevel.strict(level));
+            boolean isBrief = timeoutNanos < context.operationTimeoutNanos();
+            return SiblingRead.read(isBrief ? call.brief(call.level()) : call, List.of())
                     .cell();
         }
         ReadOperation operation = new ReadOperation(context, map, key, level, deadlineFromNow());

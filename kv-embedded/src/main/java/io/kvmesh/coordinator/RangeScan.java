@@ -100,6 +100,12 @@ public final class RangeScan {
         this.wanted = wanted;
     }
 
+    /** See {@link MapScan#brief}. */
+    public RangeScan brief() {
+        reader.shortenTimeout();
+        return this;
+    }
+
     /** The next keys with their cells; empty at the end. */
     public List<Found> nextRecords() {
         while (true) {

@@ -344,9 +344,17 @@ public final class PlainMap<K, V> {
      * @param wanted how many the caller will ask for at most
      */
     public Iterator<Stored> scan(Range range, Function<String, @Nullable Object> keyOfText, long wanted) {
+        return scan(range, keyOfText, wanted, RangeScan::nextRecords);
+    }
+
+    Iterator<Stored> scan(
+            Range range,
+            Function<String, @Nullable Object> keyOfText,
+            long wanted,
+            Function<RangeScan, List<Found>> paging) {
         return scanOf(range, keyOfText)
                 .walk(
-                        RangeScan::nextRecords,
+                        paging,
                         found -> state.isLive(found.cell()) ? new Stored(found.key(), found.cell()) : null,
                         wanted);
     }

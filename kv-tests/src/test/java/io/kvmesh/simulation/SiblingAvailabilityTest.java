@@ -356,4 +356,19 @@ class SiblingAvailabilityTest {
         assertThat(carts(cluster, 0).get("ada").values())
                 .containsExactly("early", "on the other replica", "after the restart");
     }
+
+    @KvSim(members = 2, seeds = 1)
+    void scansWaitNoLongerThanReadsAtTheStartOfANetworkPartition(SimCluster cluster) {
+        SiblingMap<String, String> carts = carts(cluster, 0);
+        carts.put("ada", "tea", Context.NONE);
+        cluster.network().cut(0, 1);
+        long cutNanos = cluster.loop().nowNanos();
+
+        assertThat(carts.keys()).containsExactly("ada");
+        assertThat(Duration.ofNanos(cluster.loop().nowNanos() - cutNanos)).isLessThan(Duration.ofMillis(600));
+        carts.clear();
+
+        assertThat(Duration.ofNanos(cluster.loop().nowNanos() - cutNanos)).isLessThan(Duration.ofMillis(1_800));
+        assertThat(carts.get("ada").values()).isEmpty();
+    }
 }
