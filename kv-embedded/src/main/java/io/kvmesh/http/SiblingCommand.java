@@ -28,8 +28,8 @@ final class SiblingCommand {
     /** Each element or field is a write of the whole key. */
     private static final int PATCHED_MAX = 1_000;
 
-    /** The map's own limit, which it would report only after the first values were written. */
-    private static final int SIBLINGS_MAX = 64;
+    /** Each sibling is a write of the whole key. This is what 64 sides of a network partition can leave. */
+    private static final int SIBLINGS_MAX = 4_096;
 
     private final Request request;
     private final Type type;
@@ -188,7 +188,7 @@ final class SiblingCommand {
         if (map.kind() == SiblingKind.SIBLINGS) {
             List<?> values = fields.list(field);
             if (values.size() > SIBLINGS_MAX) {
-                throw HttpFailure.bad("a key takes " + SIBLINGS_MAX + " siblings, not " + values.size()
+                throw HttpFailure.bad("a replace takes " + SIBLINGS_MAX + " siblings, not " + values.size()
                         + "; merge them into fewer values");
             }
             values.forEach(map::checkValue);
@@ -204,7 +204,7 @@ final class SiblingCommand {
             return List.of(() -> map.remove(key, seen));
         }
         return values.stream()
-                .<Runnable>map(value -> () -> map.put(key, value, seen))
+                .<Runnable>map(value -> () -> map.putImported(key, value, seen))
                 .toList();
     }
 

@@ -8,12 +8,15 @@ import io.kvmesh.api.KvException;
 import io.kvmesh.api.KvWatch;
 import io.kvmesh.api.WatchOptions;
 import io.kvmesh.codec.PlainValues;
+import io.kvmesh.coordinator.MapScan.Found;
+import io.kvmesh.coordinator.RangeScan;
 import io.kvmesh.coordinator.SiblingLevel;
 import io.kvmesh.map.PlainMap.Range;
 import io.kvmesh.map.PlainMap.Stored;
 import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.NodeId;
+import io.kvmesh.model.SiblingChange;
 import io.kvmesh.model.SiblingKind;
 import io.kvmesh.model.SiblingState;
 import io.kvmesh.watch.WatchedKeys;
@@ -229,6 +232,12 @@ public final class PlainSiblingMap<K, N, V> {
         access.put(key, forms.encode(value), seen);
     }
 
+    /** As {@link #put}, beyond the limits of a write: a network partition can leave more siblings than those allow. */
+    public void putImported(Key key, @Nullable Object value, Context seen) {
+        requireKind("put a value", SiblingKind.SIBLINGS);
+        access.write(key, SiblingChange.imported(forms.encode(value), access.vectorOf(key, seen)), null);
+    }
+
     /** Removes all items that a read has seen. Not for counters. */
     public void remove(Key key, Context seen) {
         requireKind("remove by a context", SiblingKind.SIBLINGS, SiblingKind.SET, SiblingKind.FIELDS);
@@ -297,13 +306,17 @@ public final class PlainSiblingMap<K, N, V> {
      */
     public List<Stored> page(Range range, Function<String, @Nullable Object> keyOfText, int countMax) {
         try {
-            return first(forms.scan(range, keyOfText, countMax), countMax);
+            return first(forms.scan(range, keyOfText, countMax, this::nextRecords), countMax);
         } catch (KvException e) {
             if (!access.fallsBackAfter(e)) {
                 throw e;
             }
             return first(at(ConsistencyLevel.ONE).scan(range, keyOfText, countMax), countMax);
         }
+    }
+
+    private List<Found> nextRecords(RangeScan scan) {
+        return (access.readLevel().isLenient() ? scan.brief() : scan).nextRecords();
     }
 
     private List<Stored> first(Iterator<Stored> found, int countMax) {

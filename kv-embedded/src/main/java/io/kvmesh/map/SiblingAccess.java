@@ -179,7 +179,7 @@ public record SiblingAccess<K, N, V>(
                 .encode(Objects.requireNonNull(name, codec.kind() == SiblingKind.SET ? "element" : "field"));
     }
 
-    private void write(Key key, SiblingChange change, @Nullable Cell read) {
+    void write(Key key, SiblingChange change, @Nullable Cell read) {
         state.requireOpen();
         long timeToLiveMicros = state.agreement().timeToLiveMicros();
         this.<@Nullable Void>measured(meters.writes(), () -> {
@@ -255,7 +255,8 @@ public record SiblingAccess<K, N, V>(
 
         Pages(SiblingAccess<?, ?, ?> access) {
             this.access = access;
-            this.scan = access.state.scan(access.readLevel.level());
+            MapScan atLevel = access.state.scan(access.readLevel.level());
+            this.scan = access.readLevel.isLenient() ? atLevel.brief() : atLevel;
         }
 
         @Override

@@ -19,7 +19,9 @@ public final class SiblingChange {
         /** Removes the items of an element or field. */
         REMOVE_NAMED(4),
         /** Subtracts all additions that the writing replica knows of. */
-        RESET(5);
+        RESET(5),
+        /** A put of a sibling from an export, which may take the key as far as a join could. */
+        IMPORT(6);
 
         private final int code;
 
@@ -49,6 +51,10 @@ public final class SiblingChange {
 
     public static SiblingChange put(byte[] value, List<Dot> context) {
         return new SiblingChange(Action.PUT, NONE, value, 0, context);
+    }
+
+    public static SiblingChange imported(byte[] value, List<Dot> context) {
+        return new SiblingChange(Action.IMPORT, NONE, value, 0, context);
     }
 
     public static SiblingChange remove(List<Dot> context) {

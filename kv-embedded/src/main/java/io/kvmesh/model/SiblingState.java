@@ -302,7 +302,7 @@ public final class SiblingState {
         List<Entry> next = new ArrayList<>(entries);
         change.context().forEach(seen -> cover(next, seen, micros));
         switch (change.action()) {
-            case PUT -> {
+            case PUT, IMPORT -> {
                 // A repeated write replaces its first attempt, so retries do not count towards the limit of siblings.
                 remove(next, item -> Arrays.equals(item.value, change.value()), micros);
                 Dot dot = nextDot(next, actor, micros);

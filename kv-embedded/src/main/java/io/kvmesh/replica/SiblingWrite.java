@@ -10,6 +10,7 @@ import io.kvmesh.model.SiblingChange;
 import io.kvmesh.model.SiblingKind;
 import io.kvmesh.model.SiblingState;
 import io.kvmesh.model.Version;
+import io.kvmesh.storage.SiblingRule;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
@@ -52,7 +53,10 @@ public record SiblingWrite(
         requireContextOfRead(before, nowMicros);
         SiblingState after = before.apply(change, actorFor(before, author.actor()), author.micros())
                 .prune(author.prunedMicros());
-        if (kind == SiblingKind.SIBLINGS && after.itemCount() > Math.max(SIBLINGS_MAX, before.itemCount())) {
+        boolean isImport = change.action() == SiblingChange.Action.IMPORT;
+        if (kind == SiblingKind.SIBLINGS
+                && !isImport
+                && after.itemCount() > Math.max(SIBLINGS_MAX, before.itemCount())) {
             throw new IllegalArgumentException("it has " + before.itemCount() + " siblings, and " + SIBLINGS_MAX
                     + " are allowed. Read the key, and put one value with the context of that read");
         }
@@ -60,10 +64,11 @@ public record SiblingWrite(
         Cell cell = SiblingCells.written(base, after, fresh, expiryMicros);
         int bytes = cell.value().length;
         int bytesBefore = base == null || !base.isLive(nowMicros) ? 0 : base.value().length;
+        int bytesMax = isImport ? SiblingRule.JOINED_BYTES_MAX : CELL_BYTES_MAX;
         // A counter has no items that its user could remove.
-        if (kind != SiblingKind.COUNTER && bytes > Math.max(CELL_BYTES_MAX, bytesBefore)) {
+        if (kind != SiblingKind.COUNTER && bytes > Math.max(bytesMax, bytesBefore)) {
             throw new IllegalArgumentException("it would take " + bytes + " bytes with all its values and clocks, over"
-                    + " the limit of " + CELL_BYTES_MAX + ". Replace or remove values, or spread them over more keys");
+                    + " the limit of " + bytesMax + ". Replace or remove values, or spread them over more keys");
         }
         return cell;
     }
@@ -80,7 +85,7 @@ public record SiblingWrite(
     private long expiryMicros(@Nullable Cell base, long nowMicros) {
         boolean removes = switch (change.action()) {
             case REMOVE, REMOVE_NAMED, RESET -> true;
-            case PUT, PUT_NAMED, ADD -> false;
+            case PUT, IMPORT, PUT_NAMED, ADD -> false;
         };
         if (removes && base != null && base.isLive(nowMicros)) {
             return base.expiryMicros();

@@ -86,19 +86,32 @@ class SiblingRoutesTest {
     void the65thSiblingIsRefusedAndNoneIsLost() {
         String batch = "{'operations':[{'type':'replace','key':'full','values':VALUES}]}";
         List<String> values =
-                IntStream.range(0, 65).mapToObj(i -> "'v" + i + "'").toList();
-        assertThat(http.post(MAPS + "carts/batch", batch.replace("VALUES", values.toString()))
-                        .status())
-                .isEqualTo(400);
-        done(
-                "POST",
-                MAPS + "carts/batch",
-                batch.replace("VALUES", values.subList(0, 64).toString()));
+                IntStream.range(0, 64).mapToObj(i -> "'v" + i + "'").toList();
+        done("POST", MAPS + "carts/batch", batch.replace("VALUES", values.toString()));
 
         Reply refused = http.put(MAPS + "carts/full", "{'value':'more'}");
         assertThat(refused.status()).isEqualTo(400);
         assertThat(refused.string("message")).contains("64", "context");
         assertThat((List<?>) http.get(MAPS + "carts/full").at("values")).hasSize(64);
+    }
+
+    private Reply replace(int siblings, String padding) {
+        List<String> values = IntStream.range(0, siblings)
+                .mapToObj(i -> "'" + i + padding + "'")
+                .toList();
+        return http.post(
+                MAPS + "carts/batch", "{'operations':[{'type':'replace','key':'cut','values':" + values + "}]}");
+    }
+
+    @Test
+    void anImportTakesTheSiblingsThatANetworkPartitionCanLeave() {
+        assertThat(replace(128, "").status()).isEqualTo(200);
+        assertThat(replace(4_097, "").status()).isEqualTo(400);
+        assertThat((List<?>) http.get(MAPS + "carts/cut").at("values")).hasSize(128);
+        assertThat(http.put(MAPS + "carts/cut", "{'value':'more'}").status()).isEqualTo(400);
+
+        assertThat(replace(2, "x".repeat(600_000)).status()).isEqualTo(200);
+        assertThat((List<?>) http.get(MAPS + "carts/cut").at("values")).hasSize(2);
     }
 
     @Test
