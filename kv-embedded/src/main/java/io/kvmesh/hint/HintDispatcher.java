@@ -19,6 +19,7 @@ import io.kvmesh.replica.Refusal;
 import io.kvmesh.replica.Replica;
 import io.kvmesh.replica.ReplicaMessages;
 import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
+import io.kvmesh.replica.ReplicaService;
 import io.kvmesh.replica.Responder;
 import io.kvmesh.replica.RingFence.Verdict;
 import io.kvmesh.replica.Settler;
@@ -328,7 +329,7 @@ final class HintDispatcher implements HintReplay.Replays {
 
         @Override
         public void onFailed(KvException reason) {
-            end(Outcome.UNANSWERED);
+            end(outcomeOf(ReplicaService.refusalOf(reason)));
         }
 
         @Override

@@ -1,6 +1,5 @@
 package io.kvmesh.repair;
 
-import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.Cell;
@@ -223,6 +222,10 @@ final class CellTransfer {
             moved.pushed += cells.size() - refused.size();
         }
         seams.pay(cells.stream().mapToLong(CellTransfer::bytesOf).sum());
+        if (RepairSeams.hasSiblings(seams.engine(), map)) {
+            moved.oversized += refused.size();
+            return List.of();
+        }
         return refused;
     }
 
@@ -233,7 +236,15 @@ final class CellTransfer {
         if (!confirmed.isEmpty()) {
             ByteWriter push =
                     MerkleMessages.push(map, confirmed, seams.messenger().versionWith(to));
-            Question.compare(seams, to, patience, push, ByteReader::remaining);
+            List<KeyedCell> oversized = Question.compare(
+                    seams,
+                    to,
+                    patience,
+                    push,
+                    reply -> reply.remaining() == 0 ? List.of() : MerkleMessages.readWithheld(reply, confirmed));
+            if (!oversized.isEmpty()) {
+                return oversized.stream().map(KeyedCell::key).toList();
+            }
         }
         if (others.isEmpty()) {
             return List.of();
@@ -275,5 +286,7 @@ final class CellTransfer {
         long fetched;
         /** Taken over by others. */
         long pushed;
+        /** Left out: see {@link OversizedJoins}. */
+        long oversized;
     }
 }

@@ -134,6 +134,7 @@ public final class HandOver {
                 }
             }
             requireUnmoved();
+            OversizedJoins.requireNone(moved.oversized);
             if (undecided) {
                 throw new StoreException(
                         "some of its cells are older than gc grace and may have been deleted: its replicas know that"

@@ -84,6 +84,7 @@ final class LocalWrites {
         cells.forEach(cell -> copies.add(new Mutation(map, cell.key(), cell.cell())));
         try {
             withheld.addAll(seams.replica().withheld(copies, permits));
+            withheld.addAll(OversizedJoins.among(seams.engine(), map, copies));
             copies.removeIf(copy -> withheld.contains(copy.key()));
             if (copies.isEmpty()) {
                 callback.onWritten(null);

@@ -192,7 +192,7 @@ public final class MerkleService {
             @Override
             public void onWritten(@Nullable Version newer) {
                 answer(request, SMALL_REPLY_BYTES, reply -> {
-                    if (!isConfirmed) {
+                    if (!isConfirmed || !withheld.isEmpty()) {
                         MerkleMessages.putWithheld(reply, cells, withheld);
                     }
                 });

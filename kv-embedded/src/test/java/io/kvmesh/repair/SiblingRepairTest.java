@@ -7,11 +7,13 @@ import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.repair.RepairMesh.Member;
 import io.kvmesh.replica.PageMessages.KeyedCell;
+import io.kvmesh.storage.SiblingRule;
 import io.kvmesh.transport.PeerId;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.BitSet;
 import java.util.List;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -103,6 +105,50 @@ class SiblingRepairTest {
             assertThat(repair(mesh).pushed()).isZero();
 
             assertThat(read(mesh.member(1))).isNull();
+        }
+    }
+
+    /** Two such cells are too large to be joined. */
+    private static void writeHalfOfTheLimit(Member member, String letter, long micros) {
+        write(member, Carts.put(letter.repeat(SiblingRule.JOINED_BYTES_MAX / 2), micros));
+        Key other = RepairMesh.key(PARTITION, letter);
+        LocalWrites.write(member.seams, Carts.MAP.id(), List.of(new KeyedCell(other, Carts.put(letter, micros))));
+    }
+
+    private static List<String> valuesOf(Member member, String key) {
+        return Carts.values(member.engine.read(Carts.MAP.id(), RepairMesh.key(PARTITION, key)));
+    }
+
+    @Test
+    void aKeyThatIsTooLargeToJoinHoldsUpNoOtherKeyAndIsReported() throws IOException {
+        try (RepairMesh mesh = mesh()) {
+            writeHalfOfTheLimit(mesh.member(0), "a", 10);
+            writeHalfOfTheLimit(mesh.member(1), "b", 20);
+
+            assertThat(repair(mesh).complete()).isTrue();
+
+            for (int i = 0; i < 2; i++) {
+                Member member = mesh.member(i);
+                assertThat(valuesOf(member, "a")).containsExactly("a");
+                assertThat(valuesOf(member, "b")).containsExactly("b");
+                assertThat(member.engine.rules(Carts.MAP.id()).siblings().problem())
+                        .isPresent();
+            }
+        }
+    }
+
+    @Test
+    void aHandoffBringsTheOtherKeysButDoesNotEndUntilTheLargeOneIsJoined() throws IOException {
+        try (RepairMesh mesh = mesh()) {
+            writeHalfOfTheLimit(mesh.member(3), "z", 10);
+            writeHalfOfTheLimit(mesh.member(0), "b", 20);
+
+            assertThat(mesh.handOver(mesh.member(3), PARTITION).failure()).contains("too large");
+            assertThat(valuesOf(mesh.member(0), "z")).containsExactly("z");
+
+            write(mesh.member(0), Carts.remove(Objects.requireNonNull(read(mesh.member(0))), 30));
+            assertThat(mesh.handOver(mesh.member(3), PARTITION).failure()).isNull();
+            assertThat(Carts.values(read(mesh.member(0)))).singleElement().matches(value -> value.startsWith("z"));
         }
     }
 

@@ -1,0 +1,66 @@
+package io.kvmesh.repair;
+
+import io.kvmesh.api.CorruptDataException;
+import io.kvmesh.api.StoreException;
+import io.kvmesh.model.Cell;
+import io.kvmesh.model.Key;
+import io.kvmesh.model.MapId;
+import io.kvmesh.model.Mutation;
+import io.kvmesh.storage.SiblingRule;
+import io.kvmesh.storage.StorageEngine;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Finds the copies that {@link SiblingRule} would refuse, so that the rest of their batch can be stored. The rule
+ * reports each of them in the member's health. Stateless; reads the disk.
+ */
+final class OversizedJoins {
+    private OversizedJoins() {}
+
+    /** Empty for a map without siblings. */
+    static List<Key> among(StorageEngine engine, MapId map, List<Mutation> copies) {
+        if (!RepairSeams.hasSiblings(engine, map)) {
+            return List.of();
+        }
+        return copies.stream()
+                .filter(copy -> isOversized(engine, copy))
+                .map(Mutation::key)
+                .toList();
+    }
+
+    /** Fails a handoff that has left keys out, since the member's cells of those keys may be the only copies. */
+    static void requireNone(long leftOut) {
+        if (leftOut > 0) {
+            throw new StoreException("the concurrent writes of some keys are too large to be joined on its replicas,"
+                    + " whose health names these keys; read them, and replace or remove what they have");
+        }
+    }
+
+    private static boolean isOversized(StorageEngine engine, Mutation copy) {
+        try {
+            Cell present = engine.read(copy.map(), copy.key());
+            // A join is hardly larger than its two cells together, so small cells are not joined twice.
+            if (bytesOf(copy.cell()) + (present == null ? 0 : bytesOf(present)) > SiblingRule.JOINED_BYTES_MAX / 2) {
+                return isRefused(engine.rules(copy.map()).siblings(), present, copy);
+            }
+            return false;
+        } catch (CorruptDataException decidedByTheWrite) {
+            // The write joins the copy with what can still be read.
+            return false;
+        }
+    }
+
+    private static boolean isRefused(SiblingRule rule, @Nullable Cell present, Mutation copy) {
+        try {
+            rule.before(copy.key(), present, copy.cell());
+            return false;
+        } catch (StoreException refusal) {
+            return true;
+        }
+    }
+
+    private static int bytesOf(Cell cell) {
+        return cell.isTombstone() ? 0 : cell.value().length;
+    }
+}
