@@ -149,6 +149,10 @@ final class ControlLoop {
         publishChanges();
     }
 
+    void onCrashEvidence(PeerId peer) {
+        gossip.onCrashEvidence(peer);
+    }
+
     void onFound(PeerAddress seed, NodeId node) {
         gossip.seeds().onFound(seed, node);
         ring.onNews();

@@ -258,6 +258,12 @@ public final class Membership implements PeerSessions.Listener {
         });
     }
 
+    /** Called on the control lane. */
+    @Override
+    public void onCrashEvidence(PeerId peer) {
+        whenStarted(running -> running.onCrashEvidence(peer));
+    }
+
     /** For how many members a ring is founded, this one included. Fewer once its seeds turn out to be this member. */
     public int expectedMembers() {
         return expectedMembers;

@@ -211,6 +211,11 @@ final class Admission implements PeerSessions.Listener {
     }
 
     @Override
+    public void onCrashEvidence(PeerId peer) {
+        membership.get().onCrashEvidence(peer);
+    }
+
+    @Override
     public void onSilent(NodeId peer) {
         silentPeers.add(peer);
     }

@@ -8,6 +8,7 @@ import io.kvmesh.runtime.Scheduler;
 import io.kvmesh.runtime.Scheduler.Cancellable;
 import io.kvmesh.transport.HelloFrames.Greeting;
 import io.kvmesh.transport.HelloFrames.Rejection;
+import io.kvmesh.transport.PeerSession.Link;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.Map;
@@ -32,7 +33,8 @@ import org.slf4j.LoggerFactory;
  * </ol>
  *
  * So a session is agreed on each side only after a frame went there and back. A peer that gives no answers any more is
- * greeted again, and so dialled anew if need be.
+ * greeted again, and so dialled anew if need be. A peer whose connection was closed is greeted at once. If its address
+ * then refuses the connection, or another member answers there, its requests fail and the listener is told.
  */
 final class Handshake {
     /** How long a run of a member has time to show that it lives when a later one says hello from elsewhere. */
@@ -185,14 +187,19 @@ final class Handshake {
         if (closed || attempt.isDone()) {
             return;
         }
+        PeerSession session = attempt.node == null ? null : sessions.get(attempt.node);
         if (attempt.isInVain()) {
             transport.redial(attempt.address());
-            PeerSession silent = attempt.node == null ? null : sessions.get(attempt.node);
-            if (silent != null && silent.isAgreed()) {
-                noteSilence(silent, true);
+            if (session != null && session.wasAgreed()) {
+                noteSilence(session, true);
             }
         }
-        sendToAddress(attempt.address(), HelloFrames.greeting(Verb.HELLO, attempt.id, greeting()));
+        ByteWriter hello = HelloFrames.greeting(Verb.HELLO, attempt.id, greeting());
+        sendToAddress(attempt.address(), hello);
+        if (session != null && session.link() == Link.CLOSED) {
+            // The transport reports a refusal only for a frame that names its peer.
+            send(session.peer, hello);
+        }
         attempt.setTimer(scheduler.schedule(Lane.CONTROL, attempt.nextDelayNanos(), () -> sayHello(attempt)));
     }
 
@@ -387,6 +394,7 @@ final class Handshake {
         PeerSession session = open(from, greeting);
         boolean isNew = !session.isAgreed();
         session.setAgreed(true);
+        session.setLink(Link.OPEN);
         noteSilence(session, false);
         finishAnswered(attempt, from);
         if (isNew) {
@@ -407,6 +415,7 @@ final class Handshake {
         } else if (!attempt.node.equals(from.node())) {
             // Another member listens there now. The one that is sought may come back, elsewhere or there.
             attempt.slowDown();
+            onOtherMember(attempt.node);
         }
         HelloAttempt sought = attemptsByNode.get(from.node());
         if (sought != null && sought.generation() <= from.generation()) {
@@ -424,6 +433,9 @@ final class Handshake {
         if (from.node().equals(self.peer().node())) {
             listener.onOwnIdentity(attempt.address());
         }
+        if (attempt.node != null && !attempt.node.equals(from.node())) {
+            onOtherMember(attempt.node);
+        }
         reports.rejectedBy(attempt.address(), rejection.reason());
     }
 
@@ -436,6 +448,35 @@ final class Handshake {
         session.setAgreed(false);
         onClosed.accept(session);
         connect(from, session.address());
+    }
+
+    // Evidence of a crash.
+
+    void onConnectionClosed(PeerId peer) {
+        PeerSession session = sessions.get(peer.node());
+        if (!closed && session != null && session.peer.equals(peer) && session.isAgreed()) {
+            session.setLink(Link.CLOSED);
+            greet(peer, session.address());
+        }
+    }
+
+    private void onOtherMember(NodeId sought) {
+        PeerSession session = sessions.get(sought);
+        if (session != null) {
+            onNotListening(session.peer);
+        }
+    }
+
+    /** A refusal alone is no evidence: a firewall may refuse new connections while an open one still works. */
+    void onNotListening(PeerId peer) {
+        PeerSession session = sessions.get(peer.node());
+        if (closed || session == null || !session.peer.equals(peer) || session.link() != Link.CLOSED) {
+            return;
+        }
+        session.setLink(Link.GONE);
+        session.setAgreed(false);
+        onClosed.accept(session);
+        listener.onCrashEvidence(peer);
     }
 
     // Sessions.
@@ -457,6 +498,11 @@ final class Handshake {
         }
         if (known != null) {
             close(known);
+            HelloAttempt toEarlierRun = attemptsByNode.get(peer.node());
+            if (toEarlierRun != null && known.link() != Link.OPEN) {
+                // The later run gets a hello of its own at once, and need not wait for the next repetition.
+                finish(toEarlierRun);
+            }
         }
         PeerSession session = new PeerSession(peer, address, self.versionWith(greeting.hello()));
         sessions.put(peer.node(), session);

@@ -60,7 +60,7 @@ public interface Messenger {
     /** Whether a session with the current generation of this peer is agreed. */
     boolean hasSession(NodeId peer);
 
-    /** The version of the protocol that is agreed with a peer; 0 if there is no session. */
+    /** The version of the protocol that is agreed with a peer, or was until its crash; else 0. */
     default int versionWith(NodeId peer) {
         return 0;
     }

@@ -112,6 +112,17 @@ public final class PeerMessenger implements Messenger, PeerSessions, AutoCloseab
     public PeerAddress start() throws IOException {
         Invariants.check(!started, "a messenger is started once");
         started = true;
+        transport.observe(new Transport.ConnectionListener() {
+            @Override
+            public void onClosed(PeerId peer) {
+                offerToHandshake(to -> to.onConnectionClosed(peer));
+            }
+
+            @Override
+            public void onRefused(PeerId peer) {
+                offerToHandshake(to -> to.onNotListening(peer));
+            }
+        });
         PeerAddress address = transport.start(self.peer(), this::onFrame);
         handshake = new Handshake(
                 new Greeting(self, address),
@@ -206,7 +217,7 @@ public final class PeerMessenger implements Messenger, PeerSessions, AutoCloseab
     @Override
     public int versionWith(NodeId peer) {
         PeerSession session = sessions.get(peer);
-        return session == null || !session.isAgreed() ? 0 : session.version;
+        return session == null || !session.wasAgreed() ? 0 : session.version;
     }
 
     /** Whether there is a session with a peer that knows a verb. */

@@ -16,6 +16,16 @@ final class PeerSession extends PeerBudget {
     private boolean silent;
 
     private volatile boolean closed;
+    private volatile Link link = Link.OPEN;
+
+    /** What became of the connection since the peer last acknowledged a hello. */
+    enum Link {
+        OPEN,
+        /** It was closed, and hellos find out whether the peer's process still listens. */
+        CLOSED,
+        /** It was closed, and the process no longer listens. */
+        GONE
+    }
 
     PeerSession(PeerId peer, PeerAddress address, int version) {
         this.version = version;
@@ -38,6 +48,19 @@ final class PeerSession extends PeerBudget {
 
     void setAgreed(boolean nowAgreed) {
         agreed = nowAgreed;
+    }
+
+    /** Whether the session is agreed, or was until the peer's process seemed to be gone. */
+    boolean wasAgreed() {
+        return agreed || link == Link.GONE;
+    }
+
+    Link link() {
+        return link;
+    }
+
+    void setLink(Link newLink) {
+        link = newLink;
     }
 
     /** Whether the peer answers neither requests nor hellos, so that its connection is dialled anew. */

@@ -42,6 +42,12 @@ public interface PeerSessions {
         /** A peer that was silent answers again, or there is no session with it any more. */
         default void onSilenceOver(NodeId peer) {}
 
+        /**
+         * The connection to a peer was closed, and then its address refused a new one or had another member. Requests
+         * to the peer have failed, and its session is no longer agreed. Said once until it is agreed again.
+         */
+        default void onCrashEvidence(PeerId peer) {}
+
         /** The member at an address refused to talk to this one, or this one to it. */
         void onRejected(PeerAddress address, String reason);
 

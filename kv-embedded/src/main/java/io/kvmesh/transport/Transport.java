@@ -24,6 +24,9 @@ public interface Transport extends AutoCloseable {
      */
     PeerAddress start(PeerId self, FrameReceiver receiver) throws IOException;
 
+    /** Names the listener for ends of connections, before the start. A transport without connections tells nothing. */
+    default void observe(ConnectionListener listener) {}
+
     /** Sends to a peer whose address was learned; dropped if it was not. */
     void send(PeerId to, byte[] frame, int offset, int length);
 
@@ -61,6 +64,18 @@ public interface Transport extends AutoCloseable {
     /** Stops receiving and closes all connections. Idempotent. */
     @Override
     void close();
+
+    /**
+     * Learns what the other end, or a proxy in front of it, does to connections. A machine that is lost, paused or cut
+     * off causes neither call. Called on the transport's threads; it must not block.
+     */
+    interface ConnectionListener {
+        /** The connection on which a peer was last heard has ended, and this member had not given it up. */
+        void onClosed(PeerId peer);
+
+        /** A frame of {@link Transport#send} is lost, because each address of the peer refused the connection. */
+        void onRefused(PeerId peer);
+    }
 
     /** Takes frames off the transport. */
     @FunctionalInterface

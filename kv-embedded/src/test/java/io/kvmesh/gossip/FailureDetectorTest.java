@@ -65,6 +65,42 @@ class FailureDetectorTest {
     }
 
     @Test
+    void evidenceOfACrashCountsAfterOthersWereAskedInVain() {
+        assertThat(detector.crashReported(PEER, 10 * SECOND)).isTrue();
+        assertThat(detector.isWell(PEER.node(), 10 * SECOND)).isFalse();
+        for (long now : List.of(10 * SECOND, 10 * SECOND + TICK)) {
+            assertThat(detector.tick(0, now))
+                    .containsExactly(new FailureDetector.Finding(PEER.node(), PROBE_THROUGH_OTHERS));
+            assertThat(detector.crashedNanos(PEER.node(), now)).isNegative();
+        }
+        assertThat(detector.tick(0, 10 * SECOND + 2 * TICK))
+                .contains(new FailureDetector.Finding(PEER.node(), SUSPECTED));
+        assertThat(detector.crashedNanos(PEER.node(), 11 * SECOND)).isEqualTo(SECOND);
+
+        assertThat(detector.crashRefuted(PEER, 0, 11 * SECOND)).isTrue();
+        assertThat(state(PEER)).isEqualTo(MemberState.ALIVE);
+        assertThat(detector.crashedNanos(PEER.node(), 11 * SECOND)).isNegative();
+    }
+
+    @Test
+    void gossipWithdrawsEvidenceOfACrashOnlyOnceItCannotBeStale() {
+        detector.crashReported(PEER, 10 * SECOND);
+        runTicks(10 * SECOND, 11 * SECOND);
+        assertThat(detector.heard(PEER, ++heartbeat, 0, 12 * SECOND)).isFalse();
+        assertThat(state(PEER)).isEqualTo(MemberState.SUSPECT);
+
+        assertThat(detector.heard(PEER, ++heartbeat, 0, 13 * SECOND)).isTrue();
+        assertThat(detector.crashedNanos(PEER.node(), 13 * SECOND)).isNegative();
+    }
+
+    @Test
+    void neitherAnotherRunNorAMemberThatSaidGoodbyeHasCrashed() {
+        assertThat(detector.crashReported(TestMesh.peer(1, 3), 10 * SECOND)).isFalse();
+        detector.departed(PEER, 0, 10 * SECOND);
+        assertThat(detector.crashReported(PEER, 10 * SECOND)).isFalse();
+    }
+
+    @Test
     void withoutAnUnansweredPingThereIsNoSuspicion() {
         assertThat(detector.tick(0, 25 * SECOND))
                 .containsExactly(new FailureDetector.Finding(PEER.node(), PROBE_THROUGH_OTHERS));

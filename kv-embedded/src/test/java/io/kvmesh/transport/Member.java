@@ -23,6 +23,7 @@ final class Member implements PeerSessions.Listener {
     final List<String> found = new ArrayList<>();
 
     final List<String> silent = new ArrayList<>();
+    final List<PeerId> crashed = new ArrayList<>();
     final List<String> requests = new ArrayList<>();
     final List<InboundRequest> kept = new ArrayList<>();
     final List<NodeId> carriesTo = new ArrayList<>();
@@ -88,6 +89,11 @@ final class Member implements PeerSessions.Listener {
     @Override
     public void onFound(PeerAddress asked, NodeId who) {
         found.add(asked + " is " + who.value());
+    }
+
+    @Override
+    public void onCrashEvidence(PeerId who) {
+        crashed.add(who);
     }
 
     @Override

@@ -8,6 +8,7 @@ import java.util.Deque;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.TreeMap;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
@@ -56,6 +57,7 @@ final class MemoryNet {
         private final Map<String, PeerAddress> learned = new TreeMap<>();
         private @Nullable PeerId self;
         private @Nullable FrameReceiver receiver;
+        private @Nullable ConnectionListener listener;
 
         private Port(PeerAddress address) {
             this.address = address;
@@ -67,6 +69,16 @@ final class MemoryNet {
             receiver = to;
             ports.put(address, this);
             return address;
+        }
+
+        @Override
+        public void observe(ConnectionListener newListener) {
+            listener = newListener;
+        }
+
+        /** Has no connections, so a test says what happens to them. */
+        ConnectionListener connections() {
+            return Objects.requireNonNull(listener);
         }
 
         @Override

@@ -54,6 +54,12 @@ final class SimFrame {
         return address;
     }
 
+    /** Null for a frame to whichever member listens at the address. */
+    @Nullable
+    PeerId to() {
+        return to;
+    }
+
     boolean isFor(PeerId receiver) {
         return to == null || to.equals(receiver);
     }

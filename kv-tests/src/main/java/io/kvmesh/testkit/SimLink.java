@@ -13,9 +13,13 @@ final class SimLink {
     private final RandomSource random;
     private LinkSettings settings;
     private boolean cut;
+    private boolean refusing;
     private long cutNanos;
     private long silentUntilNanos = Long.MIN_VALUE;
     private long lastArrivalNanos;
+    /** As {@link #lastArrivalNanos}, with the frames that are overtaken. */
+    private long emptyNanos;
+
     private int frames;
     private long bytesSent;
 
@@ -39,8 +43,19 @@ final class SimLink {
         cut = true;
     }
 
+    /** Whether it is cut by something that answers a dial with a refusal. */
+    boolean isRefusing() {
+        return refusing;
+    }
+
+    void refuse(long nowNanos) {
+        cut(nowNanos);
+        refusing = true;
+    }
+
     void heal() {
         cut = false;
+        refusing = false;
         silentUntilNanos = Long.MIN_VALUE;
     }
 
@@ -58,8 +73,14 @@ final class SimLink {
         return frames >= FRAMES_MAX;
     }
 
-    void frameLeft() {
+    void frameLeft(long arrivalNanos) {
         frames++;
+        emptyNanos = Math.max(emptyNanos, arrivalNanos);
+    }
+
+    /** How long the end of a connection takes to be known at the other side: it comes after all frames. */
+    long closeDelayNanos(long nowNanos) {
+        return Math.max(settings.delayMean().toNanos(), emptyNanos - nowNanos + 1);
     }
 
     void frameArrived() {

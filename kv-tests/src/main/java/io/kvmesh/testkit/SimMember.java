@@ -130,6 +130,7 @@ public final class SimMember {
             throw loop.failure("member " + index + " left " + handles + " files open when its store was closed");
         }
         SimProcess ended = endProcess("stopped");
+        network.closeSockets(ended);
         disk.crashProcess();
         loop.threads().killAll(ended);
     }
@@ -191,10 +192,23 @@ public final class SimMember {
         return loop.threads().start(running("it cannot run thread '" + name + "'"), name, body);
     }
 
-    /** Ends the process as kill -9 does: nothing of it happens any more; all that it wrote is there. */
+    /**
+     * Ends the process as kill -9 does: nothing of it happens any more; all that it wrote is there. Its machine closes
+     * its connections and refuses new ones, so other members notice within a second.
+     */
     public void kill() {
         if (isAliveNow("killed")) {
             SimProcess ended = endProcess("killed");
+            network.closeSockets(ended);
+            disk.crashProcess();
+            loop.threads().killAll(ended);
+        }
+    }
+
+    /** Ends the process as {@link #kill()} does, but its machine falls silent: other members notice by a timeout. */
+    public void loseMachine() {
+        if (isAliveNow("lost its machine")) {
+            SimProcess ended = endProcess("lost its machine");
             disk.crashProcess();
             loop.threads().killAll(ended);
         }
@@ -285,7 +299,10 @@ public final class SimMember {
 
         @Override
         public void crash(CrashKind kind) {
-            endProcess("crashed in a call of its disk: " + kind);
+            SimProcess ended = endProcess("crashed in a call of its disk: " + kind);
+            if (kind == CrashKind.KILL) {
+                network.closeSockets(ended);
+            }
             // Its threads may stand in that very call, so they are ended when the running code has come to its end.
             loop.threads().processDied();
             crashListener.accept(kind);

@@ -2,9 +2,11 @@ package io.kvmesh.testkit;
 
 import io.kvmesh.runtime.RandomSource;
 import io.kvmesh.transport.PeerAddress;
+import io.kvmesh.transport.PeerId;
 import java.net.BindException;
 import java.time.Duration;
 import java.util.Collection;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -20,6 +22,9 @@ import org.jspecify.annotations.Nullable;
  * {@link LinkSettings}, and can be cut. At first all links are {@link LinkSettings#RELIABLE}. A frame is lost if its
  * link is cut when it leaves or when it arrives. A member reaches itself always and at once. A receiver that spends
  * time holds up the later frames of the same sender, but not those of others, as each sender has a thread that reads.
+ *
+ * <p>When a process ends, its machine closes the connections and refuses new ones. A machine that is lost or has no
+ * power is silent until a process listens there again, and so is a link that is cut.
  */
 public final class SimNetwork {
     private static final int FIRST_EPHEMERAL_PORT = 49_152;
@@ -31,6 +36,9 @@ public final class SimNetwork {
     private final RandomSource random;
     private final int members;
     private final Map<PeerAddress, SimTransport> endpoints = new HashMap<>();
+    /** Addresses at which a process has listened, and whose machine refuses connections; with that member. */
+    private final Map<PeerAddress, Integer> refusing = new HashMap<>();
+
     private final TreeMap<Way, SimLink> links = new TreeMap<>();
     private final TreeMap<Way, SimFlapping> flapping = new TreeMap<>();
     private LinkSettings settings = LinkSettings.RELIABLE;
@@ -75,6 +83,23 @@ public final class SimNetwork {
     public void cutOneWay(int from, int to) {
         link(from, to).cut(loop.nowNanos());
         fault("cut m" + from + " -> m" + to);
+    }
+
+    /**
+     * Cuts both ways between two members as a proxy does that stops: their connection is closed, and new ones are
+     * refused until the cut is healed. To each of them it looks as if the other had been killed.
+     */
+    public void refuse(int one, int other) {
+        link(one, other).refuse(loop.nowNanos());
+        link(other, one).refuse(loop.nowNanos());
+        fault("refusing m" + one + " <-> m" + other);
+        for (SimTransport from : openTransports()) {
+            for (SimTransport to : openTransports()) {
+                if (pair(from.member(), to.member()).equals(pair(one, other))) {
+                    closeConnection(from, to);
+                }
+            }
+        }
     }
 
     /** Cuts a member off from all the others. */
@@ -180,11 +205,60 @@ public final class SimNetwork {
             throw new BindException("Address already in use: " + address);
         }
         endpoints.put(address, transport);
+        refusing.remove(address);
         return address;
     }
 
     void unbind(SimTransport transport, PeerAddress address) {
-        endpoints.remove(address, transport);
+        if (endpoints.remove(address, transport)) {
+            refusing.put(address, transport.member());
+            openTransports().forEach(other -> closeConnection(transport, other));
+        }
+    }
+
+    /** The machine of a process that has ended closes its sockets. */
+    void closeSockets(SimProcess ended) {
+        endpoints.values().stream()
+                .filter(transport -> transport.process().equals(ended))
+                .sorted(Comparator.comparing(transport -> transport.self().node()))
+                .toList()
+                .forEach(SimTransport::close);
+    }
+
+    private List<SimTransport> openTransports() {
+        return endpoints.values().stream()
+                .filter(SimTransport::isOpen)
+                .sorted(Comparator.comparingInt(SimTransport::member))
+                .toList();
+    }
+
+    private void closeConnection(SimTransport from, SimTransport to) {
+        SimLink link = links.get(new Way(from.member(), to.member()));
+        if (link != null && (link.isRefusing() || passes(link))) {
+            PeerId peer = from.self();
+            long delayNanos = link.closeDelayNanos(loop.nowNanos());
+            to.process().schedule(delayNanos, EventKind.FRAME, "closed by " + peer, () -> to.onClosed(peer));
+        }
+    }
+
+    /** Tells the sender of a frame for a certain peer if the connection for it is refused. */
+    private void reportRefusal(SimFrame frame, @Nullable SimTransport target) {
+        PeerId peer = frame.to();
+        Integer machine = target == null ? refusing.get(frame.address()) : Integer.valueOf(target.member());
+        if (peer == null || machine == null) {
+            return;
+        }
+        SimTransport sender = frame.sender();
+        SimLink there = link(sender.member(), machine);
+        SimLink back = link(machine, sender.member());
+        if (there.isRefusing() || (target == null && !there.isCut() && !back.isCut())) {
+            long delayNanos = there.closeDelayNanos(loop.nowNanos()) + back.closeDelayNanos(loop.nowNanos());
+            sender.process().schedule(delayNanos, EventKind.FRAME, "refused by " + peer, () -> sender.onRefused(peer));
+        }
+    }
+
+    private boolean passes(SimLink link) {
+        return !link.isCut() && !link.isSilent(loop.nowNanos());
     }
 
     /** Lets a frame leave. */
@@ -193,9 +267,13 @@ public final class SimNetwork {
         SimTransport target = endpoints.get(frame.address());
         if (target == null) {
             drop(frame, "nobody listens there");
+            reportRefusal(frame, null);
             return;
         }
         SimLink link = link(frame.sender().member(), target.member());
+        if (link.isRefusing()) {
+            reportRefusal(frame, target);
+        }
         link.sent(frame.length());
         loop.hash(frame.sender().member(), EventKind.FRAME, frame.checksum());
         if (link.isSilent(loop.nowNanos())) {
@@ -214,9 +292,9 @@ public final class SimNetwork {
     }
 
     private void leave(SimFrame frame, SimLink link) {
-        link.frameLeft();
-        loop.schedule(
-                link.drawDelayNanos(loop.nowNanos()), EventKind.FRAME, null, frame.label(), () -> arrive(frame, link));
+        long delayNanos = link.drawDelayNanos(loop.nowNanos());
+        link.frameLeft(loop.nowNanos() + delayNanos);
+        loop.schedule(delayNanos, EventKind.FRAME, null, frame.label(), () -> arrive(frame, link));
     }
 
     private void arrive(SimFrame frame, SimLink link) {

@@ -6,8 +6,11 @@ import io.kvmesh.transport.Transport;
 import java.io.IOException;
 import java.util.Collection;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /** One member's end of the simulated network. Confined to the simulation's thread. */
@@ -17,6 +20,10 @@ final class SimTransport implements Transport {
     private final String host;
     private final int port;
     private final Map<PeerId, PeerAddress> addresses = new HashMap<>();
+    /** The peers that were heard on a connection that has not ended since. */
+    private final Set<PeerId> connected = new HashSet<>();
+
+    private @Nullable ConnectionListener listener;
     private @Nullable PeerId self;
     private @Nullable FrameReceiver receiver;
     private @Nullable PeerAddress bound;
@@ -41,6 +48,11 @@ final class SimTransport implements Transport {
         receiver = newReceiver;
         bound = address;
         return address;
+    }
+
+    @Override
+    public void observe(ConnectionListener newListener) {
+        listener = newListener;
     }
 
     @Override
@@ -112,9 +124,27 @@ final class SimTransport implements Transport {
      * @return whether there was room for it in the receive buffer
      */
     boolean receive(SimFrame frame) {
+        connected.add(frame.from());
         return readers.computeIfAbsent(
                         frame.sender().member(), sender -> new SimReader(process, "frames of m" + sender, this::read))
                 .offer(frame);
+    }
+
+    void onClosed(PeerId peer) {
+        if (connected.remove(peer)) {
+            tell(told -> told.onClosed(peer));
+        }
+    }
+
+    void onRefused(PeerId peer) {
+        tell(told -> told.onRefused(peer));
+    }
+
+    private void tell(Consumer<ConnectionListener> news) {
+        ConnectionListener told = listener;
+        if (told != null && isOpen()) {
+            news.accept(told);
+        }
     }
 
     private void read(SimFrame frame) {

@@ -13,6 +13,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.BooleanSupplier;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -270,6 +271,43 @@ abstract class TransportContract {
     }
 
     @Test
+    void aPeerThatEndsIsReportedAsClosedAndThenAsRefusing() throws IOException {
+        End a = start(A);
+        End b = start(B);
+        End c = start(C);
+        for (End peer : List.of(b, c)) {
+            peer.sendToAddress(a.address, "hello");
+        }
+        a.awaitFrames("hello", "hello");
+        a.transport.learn(B, b.address);
+        b.transport.close();
+        await(() -> a.closed.contains(B));
+        assertThat(a.refused).isEmpty();
+        await(() -> {
+            a.send(B, "dropped");
+            return a.refused.contains(B);
+        });
+        assertThat(a.closed).containsExactly(B);
+        assertThat(a.refused).containsOnly(B);
+    }
+
+    @Test
+    void anAddressAtWhichAnotherMemberListensDoesNotRefuse() throws IOException {
+        End a = start(A);
+        End b = start(B);
+        b.sendToAddress(a.address, "hello");
+        a.awaitFrames("hello");
+        a.transport.learn(B, b.address);
+        b.transport.close();
+        await(() -> a.closed.contains(B));
+        End c = restart(C, b.address);
+        a.send(B, "dropped");
+        a.sendToAddress(c.address, "marker");
+        c.awaitFrames("marker");
+        assertThat(a.refused).isEmpty();
+    }
+
+    @Test
     void aTransportThatNeverStartedCanBeClosed() {
         newTransport(0).close();
     }
@@ -283,17 +321,30 @@ abstract class TransportContract {
     }
 
     /** One end of the network and what arrived there. The lists may be filled by the transport's threads. */
-    private final class End {
+    private final class End implements Transport.ConnectionListener {
         private final Transport transport;
         private final PeerAddress address;
         private final List<String> texts = Collections.synchronizedList(new ArrayList<>());
         private final List<PeerId> senders = Collections.synchronizedList(new ArrayList<>());
+        private final List<PeerId> closed = new CopyOnWriteArrayList<>();
+        private final List<PeerId> refused = new CopyOnWriteArrayList<>();
         private volatile boolean overwritesFrames;
 
         End(PeerId self, Transport transport) throws IOException {
             this.transport = transport;
             ends.add(this);
+            transport.observe(this);
             address = transport.start(self, this::onFrame);
+        }
+
+        @Override
+        public void onClosed(PeerId peer) {
+            closed.add(peer);
+        }
+
+        @Override
+        public void onRefused(PeerId peer) {
+            refused.add(peer);
         }
 
         private void onFrame(PeerId from, byte[] buffer, int offset, int length) {

@@ -96,6 +96,11 @@ final class RandomPauses {
         }
 
         @Override
+        public void observe(ConnectionListener listener) {
+            real.observe(listener);
+        }
+
+        @Override
         public void send(PeerId to, byte[] frame, int offset, int length) {
             maybePause();
             real.send(to, frame, offset, length);

@@ -1,5 +1,6 @@
 package io.kvmesh.transport.jgroups;
 
+import io.kvmesh.model.NodeId;
 import io.kvmesh.transport.PeerAddress;
 import io.kvmesh.transport.PeerId;
 import io.kvmesh.transport.Transport;
@@ -59,6 +60,7 @@ public final class JGroupsTransport implements Transport {
     private final AtomicLong viewIds = new AtomicLong();
     private volatile @Nullable Running running;
     private List<String> secrets = List.of();
+    private @Nullable ConnectionListener listener;
     private boolean closed;
 
     /**
@@ -105,6 +107,11 @@ public final class JGroupsTransport implements Transport {
     }
 
     @Override
+    public synchronized void observe(ConnectionListener newListener) {
+        listener = newListener;
+    }
+
+    @Override
     public synchronized PeerAddress start(PeerId self, FrameReceiver receiver) throws IOException {
         if (closed || running != null) {
             throw new IllegalStateException("a transport is started once");
@@ -114,7 +121,7 @@ public final class JGroupsTransport implements Transport {
         KvTcp tcp = null;
         try {
             InetAddress bound = boundAddress();
-            tcp = new KvTcp(bound, port, tls, secrets, threads, new WireParser(self, guard(receiver)));
+            tcp = new KvTcp(bound, port, tls, secrets, threads, new WireParser(self, guard(receiver)), listener);
             tcp.setExternalAddr(toldAddress(bound));
             tcp.setExternalPort(advertised == null ? 0 : advertised.port());
             KvChannel channel = new KvChannel(addressOf(self), tcp);
@@ -335,6 +342,10 @@ public final class JGroupsTransport implements Transport {
 
     static UUID addressOf(PeerId peer) {
         return new UUID(peer.node().value(), peer.generation());
+    }
+
+    static PeerId peerOf(UUID address) {
+        return new PeerId(new NodeId(address.getMostSignificantBits()), address.getLeastSignificantBits());
     }
 
     /** What exists between start and close. */

@@ -3,8 +3,10 @@ package io.kvmesh.transport.jgroups;
 import io.kvmesh.codec.MalformedBytesException;
 import io.kvmesh.runtime.SystemClock;
 import io.kvmesh.transport.LogThrottle;
+import io.kvmesh.transport.Transport.ConnectionListener;
 import java.io.DataInput;
 import java.io.IOException;
+import java.net.ConnectException;
 import java.net.InetAddress;
 import java.net.SocketAddress;
 import java.util.Arrays;
@@ -24,6 +26,7 @@ import org.jgroups.PhysicalAddress;
 import org.jgroups.View;
 import org.jgroups.protocols.TP;
 import org.jgroups.stack.IpAddress;
+import org.jgroups.util.UUID;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -44,6 +47,7 @@ final class KvTcp extends TP implements PeerSockets.Receiver {
     private static final int TRUSTED_BYTES_MAX = 128 << 10;
 
     private final WireParser parser;
+    private final @Nullable ConnectionListener listener;
     private final PeerSockets sockets;
     private final KvBundler queues;
     /** On which connection a member was heard last. */
@@ -63,8 +67,10 @@ final class KvTcp extends TP implements PeerSockets.Receiver {
             @Nullable SSLContext tls,
             List<String> secrets,
             TransportThreads threads,
-            WireParser parser)
+            WireParser parser,
+            @Nullable ConnectionListener listener)
             throws IOException {
+        this.listener = listener;
         this.parser = parser;
         queues = new KvBundler(threads, new Sockets());
         setThreadFactory(threads);
@@ -153,7 +159,14 @@ final class KvTcp extends TP implements PeerSockets.Receiver {
     private final class Sockets implements KvBundler.Exit {
         @Override
         public void send(Address destination, byte[] unit, int length) throws IOException {
-            sockets.send(addressesOf(destination), heard.get(destination), unit, 0, length);
+            try {
+                sockets.send(addressesOf(destination), heard.get(destination), unit, 0, length);
+            } catch (ConnectException e) {
+                if (listener != null && destination instanceof UUID member) {
+                    listener.onRefused(JGroupsTransport.peerOf(member));
+                }
+                throw e;
+            }
         }
 
         @Override
@@ -166,6 +179,15 @@ final class KvTcp extends TP implements PeerSockets.Receiver {
     @Override
     public void onDrained() {
         queues.sendDue();
+    }
+
+    @Override
+    public void onClosed(PeerSockets.Connection connection) {
+        for (Address source : heard.keySet()) {
+            if (heard.remove(source, connection) && listener != null && source instanceof UUID member) {
+                listener.onClosed(JGroupsTransport.peerOf(member));
+            }
+        }
     }
 
     @Override

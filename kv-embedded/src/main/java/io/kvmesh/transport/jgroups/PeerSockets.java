@@ -12,6 +12,7 @@ import java.io.FilterInputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
+import java.net.ConnectException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
@@ -124,6 +125,9 @@ final class PeerSockets {
         /** All that had come on a connection is read, and its thread may wait now. */
         default void onDrained() {}
 
+        /** A connection has ended that this member had not retired. */
+        default void onClosed(Connection connection) {}
+
         /**
          * A connection was closed because the two sides do not get along: one does not speak TLS, say, or does not
          * trust the other's certificate.
@@ -207,6 +211,7 @@ final class PeerSockets {
      * @param peer the addresses of its host; they are dialled one after the other until one of them answers
      * @param heard a connection on which the peer was heard; it is used if none is open to these addresses, as they may
      *     be out of date or lead nowhere from here
+     * @throws ConnectException if each of the addresses refused the connection
      * @throws IOException if not all of it was sent; if there is none, it may still get lost
      */
     void send(List<IpAddress> peer, @Nullable Connection heard, byte[] units, int offset, int length)
@@ -322,15 +327,15 @@ final class PeerSockets {
         if (open != null) {
             return open;
         }
-        IOException failure = new IOException("no address is known");
+        IOException failure = null;
         for (IpAddress address : peer) {
             try {
                 return dial(address);
             } catch (IOException e) {
-                failure = e;
+                failure = failure == null || failure instanceof ConnectException ? e : failure;
             }
         }
-        throw failure;
+        throw failure == null ? new IOException("no address is known") : failure;
     }
 
     /** Opens a connection, or yields the one that the peer or another thread has opened meanwhile. */
@@ -506,6 +511,9 @@ final class PeerSockets {
         } finally {
             end(connection);
             receiver.onDrained();
+            if (!closed && !connection.isRetired) {
+                receiver.onClosed(connection);
+            }
         }
     }
 

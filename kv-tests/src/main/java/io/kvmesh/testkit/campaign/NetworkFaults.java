@@ -13,6 +13,7 @@ import java.util.stream.IntStream;
 final class NetworkFaults {
     private static final Duration FLAP_MEAN = Duration.ofMillis(400);
     private static final double NANOS_PER_MILLI = 1e6;
+    private static final int NO_BRIDGE = -1;
 
     private final SimCluster cluster;
     private final SimNetwork network;
@@ -79,10 +80,10 @@ final class NetworkFaults {
     private void cut(Fault fault) {
         int members = cluster.members().size();
         switch (fault.kind()) {
-            case HALVES -> network.partition(half(fault, members));
-            case ISOLATION -> network.isolate(fault.member());
+            case HALVES -> separate(fault, half(fault, members), NO_BRIDGE);
+            case ISOLATION -> separate(fault, List.of(fault.member()), NO_BRIDGE);
             case ONE_WAY -> network.cutOneWay(fault.member(), fault.other());
-            case BRIDGE -> cutAround(fault, members);
+            case BRIDGE -> separate(fault, half(fault, members), fault.other());
             case FLAPPING -> network.flap(fault.member(), fault.other(), FLAP_MEAN, FLAP_MEAN);
             default -> {
                 // The others change how frames travel.
@@ -97,12 +98,16 @@ final class NetworkFaults {
                 .toList();
     }
 
-    private void cutAround(Fault fault, int members) {
-        List<Integer> half = half(fault, members);
-        int bridge = fault.other();
-        for (int one : half) {
-            for (int other = 0; other < members; other++) {
-                if (one != bridge && other != bridge && !half.contains(other)) {
+    /** Every second network partition is that of a proxy, which makes the other side look as if it had crashed. */
+    private void separate(Fault fault, List<Integer> side, int bridge) {
+        for (int one : side) {
+            for (int other = 0; other < cluster.members().size(); other++) {
+                if (one == bridge || other == bridge || side.contains(other)) {
+                    continue;
+                }
+                if (fault.number() % 2 == 1) {
+                    network.refuse(one, other);
+                } else {
                     network.cut(one, other);
                 }
             }

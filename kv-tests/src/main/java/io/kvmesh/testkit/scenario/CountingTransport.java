@@ -67,6 +67,11 @@ final class CountingTransport implements Transport {
     }
 
     @Override
+    public void observe(ConnectionListener listener) {
+        transport.observe(listener);
+    }
+
+    @Override
     public void send(PeerId to, byte[] frame, int offset, int length) {
         if (!counters.cutOff.contains(to.node())) {
             transport.send(to, frame, offset, length);
