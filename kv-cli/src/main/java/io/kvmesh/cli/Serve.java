@@ -3,15 +3,23 @@ package io.kvmesh.cli;
 import io.kvmesh.KvStore;
 import io.kvmesh.api.HttpRole;
 import io.kvmesh.api.KvConfig;
+import io.kvmesh.api.Setting;
 import io.kvmesh.http.Json;
-import io.kvmesh.transport.PeerAddress;
+import java.io.IOException;
+import java.io.StringReader;
 import java.net.URI;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
+import java.util.Properties;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CountDownLatch;
+import java.util.function.BiConsumer;
+import java.util.stream.Collectors;
 import javax.net.ssl.SSLContext;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -22,19 +30,37 @@ import picocli.CommandLine.Parameters;
 /** A member without an application: to try the store, as a witness, or to hold copies. */
 @Command(name = "serve", description = "Runs a member until the process is ended.", sortOptions = false)
 final class Serve implements Callable<Integer> {
-    @Parameters(paramLabel = "DIRECTORY", description = "For its data; created if it is missing.")
-    Path directory = Path.of("");
+    private static final int HTTP_PORT_DEFAULT = 8080;
+    private static final String CLUSTER_DEFAULT = "kv";
+
+    @Parameters(paramLabel = "DIRECTORY", arity = "0..1", description = "For its data; created if it is missing.")
+    @Nullable
+    Path directory;
+
+    @Option(
+            names = "--config",
+            paramLabel = "FILE",
+            description = "A properties file with settings. KVMESH_* variables override it.")
+    @Nullable
+    Path configFile;
+
+    @Option(
+            names = "--set",
+            paramLabel = "NAME=VALUE",
+            description = "Any setting, such as gc-grace=3d or ephemeral=true.")
+    Map<String, String> settings = new HashMap<>();
 
     @Option(
             names = "--http",
             paramLabel = "[HOST:]PORT",
             description = "For the HTTP API and the console. Default: 127.0.0.1:8080.")
-    String http = "8080";
+    @Nullable
+    String http;
 
     @Option(
             names = "--bind",
             paramLabel = "[HOST:]PORT",
-            description = "For other members. Default: the store is alone.")
+            description = "For other members. Default: by the seeds; without seeds the store is alone.")
     @Nullable
     String bind;
 
@@ -42,23 +68,28 @@ final class Serve implements Callable<Integer> {
     @Nullable
     String advertise;
 
-    @Option(names = "--cluster", paramLabel = "NAME", description = "Default: kv.")
-    String cluster = "kv";
+    @Option(names = "--cluster", paramLabel = "NAME", description = "With --bind or --seeds. Default: kv.")
+    @Nullable
+    String cluster;
 
     @Option(names = "--seeds", paramLabel = "HOST:PORT", split = ",", description = "Where other members may be found.")
     List<String> seeds = new ArrayList<>();
 
     @Option(names = "--expect", paramLabel = "MEMBERS", description = "How many must be alive before it serves.")
-    int expect;
+    @Nullable
+    String expect;
 
     @Option(names = "--data-center", paramLabel = "NAME")
-    String dataCenter = KvConfig.DATA_CENTER_DEFAULT;
+    @Nullable
+    String dataCenter;
 
     @Option(names = "--rack", paramLabel = "NAME")
-    String rack = KvConfig.RACK_DEFAULT;
+    @Nullable
+    String rack;
 
     @Option(names = "--weight", description = "How much it is to hold; 0 for a witness. Default: 1.")
-    double weight = 1;
+    @Nullable
+    String weight;
 
     @Option(names = "--replaces", paramLabel = "MEMBER", description = "The dead member whose place it takes.")
     @Nullable
@@ -94,7 +125,7 @@ final class Serve implements Callable<Integer> {
 
     @Override
     public Integer call() throws InterruptedException {
-        KvStore store = settings().open();
+        KvStore store = KvStore.open(config(System.getenv()));
         Runtime.getRuntime().addShutdownHook(new Thread(store::close));
         URI address = store.httpAddress().orElseThrow();
         output.result(
@@ -104,40 +135,83 @@ final class Serve implements Callable<Integer> {
         return 0;
     }
 
-    KvStore.Builder settings() {
-        PeerAddress forClients = addressOf("--http", http);
-        KvStore.Builder builder = KvStore.builder()
-                .directory(directory)
-                .http(forClients.host(), forClients.port())
-                .seeds(seeds.toArray(String[]::new))
-                .expectMembers(expect)
-                .dataCenter(dataCenter)
-                .rack(rack)
-                .weight(weight);
-        if (bind != null) {
-            PeerAddress forMembers = addressOf("--bind", bind);
-            builder.cluster(cluster).bind(forMembers.host(), forMembers.port());
+    /** Later sources override earlier ones: the file, the environment, {@code --set}, the other options. */
+    KvConfig config(Map<String, String> environment) {
+        Map<String, String> ofFile = configFile == null ? Map.of() : read(configFile);
+        Map<String, String> variables = new HashMap<>(environment);
+        variables.keySet().removeIf(name -> !name.startsWith("KVMESH_"));
+        Map<String, String> options = options();
+        List<Map<String, String>> sources = List.of(ofFile, variables, settings, options);
+        boolean isMember = isGiven("bind", sources) || isGiven("seeds", sources);
+        if (!isMember && isGiven("cluster", sources)) {
+            throw new Failure(
+                    Failure.USAGE, "a cluster needs --bind or --seeds; without them the store joins no other member");
         }
-        if (advertise != null) {
-            PeerAddress told = addressOf("--advertise", advertise);
-            builder.advertise(told.host(), told.port());
+        for (String name : settings.keySet()) {
+            if (Setting.named(name).filter(Setting::isSecret).isPresent()) {
+                throw new Failure(
+                        Failure.USAGE,
+                        "--set " + name + " shows a secret in the list of processes; use a file or a variable");
+            }
         }
-        if (replaces != null) {
-            builder.replaces(replaces);
+        KvConfig.Builder builder = KvConfig.builder()
+                .http(HTTP_PORT_DEFAULT)
+                .cluster(isMember ? CLUSTER_DEFAULT : "")
+                .properties(ofFile)
+                .environment(variables)
+                .properties(settings)
+                .properties(options);
+        if (directory != null) {
+            builder.directory(directory);
         }
-        secure(builder);
-        return builder;
+        secure(builder, isMember);
+        return builder.build();
     }
 
-    private void secure(KvStore.Builder builder) {
-        if (bind != null && (keyStore == null) != (authorities == null)) {
+    /** The options that were given, by the names of their settings. */
+    private Map<String, String> options() {
+        Map<String, String> options = new HashMap<>();
+        BiConsumer<String, @Nullable String> option = (name, text) -> options.compute(name, (same, none) -> text);
+        option.accept("http", http);
+        option.accept("bind", bind);
+        option.accept("advertise", advertise);
+        option.accept("cluster", cluster);
+        option.accept("seeds", String.join(",", seeds));
+        option.accept("expect-members", expect);
+        option.accept("data-center", dataCenter);
+        option.accept("rack", rack);
+        option.accept("weight", weight);
+        option.accept("replaces", replaces);
+        return options;
+    }
+
+    private static boolean isGiven(String setting, List<Map<String, String>> sources) {
+        return sources.stream()
+                .flatMap(source -> source.entrySet().stream())
+                .anyMatch(entry -> !entry.getValue().isBlank()
+                        && Setting.named(entry.getKey()).equals(Setting.named(setting)));
+    }
+
+    private static Map<String, String> read(Path file) {
+        Properties properties = new Properties();
+        try {
+            properties.load(new StringReader(Files.readString(file).replace("\uFEFF", "")));
+        } catch (IOException e) {
+            throw Kv.unreadable(file, e);
+        }
+        return properties.stringPropertyNames().stream()
+                .collect(Collectors.toMap(name -> name, name -> properties.getProperty(name, "")));
+    }
+
+    private void secure(KvConfig.Builder builder, boolean isMember) {
+        if (isMember && (keyStore == null) != (authorities == null)) {
             // With the authorities of the JDK anybody who owns a domain could join.
             throw new Failure(Failure.USAGE, "TLS between members needs both --key-store and --ca-cert");
         }
         if (keyStore != null) {
             SSLContext context = Secrets.context(keyStore, authorities);
             builder.httpTls(context);
-            if (bind != null) {
+            if (isMember) {
                 builder.tls(context);
             }
         }
@@ -162,12 +236,5 @@ final class Serve implements Callable<Integer> {
             throw new Failure(Failure.USAGE, file + " is empty");
         }
         return lines;
-    }
-
-    private static PeerAddress addressOf(String option, String text) {
-        if (!text.matches("(.+:)?\\d{1,5}")) {
-            throw new Failure(Failure.USAGE, option + " '" + text + "' must be a port, or host:port");
-        }
-        return PeerAddress.parse(text.contains(":") ? text : "127.0.0.1:" + text);
     }
 }

@@ -177,7 +177,7 @@ class KvTest {
         serve.http = "0";
         serve.tokensFile = Files.writeString(other.resolve("tokens"), "ada read a-secret-of-this-test\n");
         URI address;
-        try (KvStore guarded = serve.settings().open()) {
+        try (KvStore guarded = KvStore.open(serve.config(Map.of()))) {
             address = guarded.httpAddress().orElseThrow();
             assertThat(alone("info", "-u", address).exitCode).isEqualTo(Failure.DENIED);
             assertThat(alone("info", "-u", address, "--token-file", token).exitCode)

@@ -43,6 +43,11 @@ public final class Setting<T> {
         return Settings.all();
     }
 
+    /** Returns the setting of a name in any spelling that {@link KvSettings#properties} takes, or nothing. */
+    public static Optional<Setting<?>> named(String name) {
+        return TextSettings.find(name);
+    }
+
     /** Returns the canonical name, such as {@code gc-grace}. */
     public String name() {
         return name;

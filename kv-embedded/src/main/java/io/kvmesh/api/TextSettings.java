@@ -1,10 +1,12 @@
 package io.kvmesh.api;
 
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.Function;
@@ -63,27 +65,25 @@ final class TextSettings {
                 || (name.endsWith("_PORT") && SERVICE_URL.matcher(text).matches());
     }
 
+    static Optional<Setting<?>> find(String name) {
+        String key = keyOf(name);
+        return Settings.all().stream()
+                .filter(setting -> keyOf(setting.name()).equals(key))
+                .findFirst();
+    }
+
     private void read(String name, String text) {
-        String uniform = TextForm.uniform(name);
-        String key = uniform.startsWith(PREFIX) ? uniform.substring(PREFIX.length()) : uniform;
-        Setting<?> nearest = Settings.all().stream()
-                .min(Comparator.comparingInt(setting -> distance(key, keyOf(setting))))
-                .orElseThrow();
-        if (!keyOf(nearest).equals(key)) {
-            // In a properties file, the second line of a secret becomes a name without a value.
-            boolean mayBeSecret = text.isEmpty() && distance(key, keyOf(nearest)) > key.length() / 2;
-            faults.add(
-                    mayBeSecret
-                            ? "a name of " + name.length() + " characters without a value is no setting"
-                            : "'" + name + "' is no setting, and the nearest one is '" + spelling.apply(nearest) + "'");
+        Setting<?> setting = find(name).orElse(null);
+        if (setting == null) {
+            faults.add(unknown(name, text));
             return;
         }
-        String other = namesRead.put(nearest, name);
+        String other = namesRead.put(setting, name);
         if (other != null) {
             faults.add("'" + other + "' and '" + name + "' are the same setting");
         } else if (!text.isEmpty()) {
-            parse(nearest, name, text);
-        } else if (nearest.needsValue()) {
+            parse(setting, name, text);
+        } else if (setting.needsValue()) {
             faults.add(name + " is empty");
         }
     }
@@ -98,14 +98,27 @@ final class TextSettings {
         }
     }
 
-    private static String keyOf(Setting<?> setting) {
-        return TextForm.uniform(setting.name());
+    private String unknown(String name, String text) {
+        String key = keyOf(name);
+        Setting<?> nearest = Collections.min(
+                Settings.all(), Comparator.comparingInt(setting -> distance(key, keyOf(setting.name()))));
+        // In a properties file, the second line of a secret becomes a name without a value.
+        boolean mayBeSecret =
+                text.replace("=", "").isEmpty() && distance(key, keyOf(nearest.name())) > key.length() / 2;
+        return mayBeSecret
+                ? "a name of " + name.length() + " characters without a value is no setting"
+                : "'" + name + "' is no setting, and the nearest one is '" + spelling.apply(nearest) + "'";
     }
 
-    /** One more than Levenshtein's distance; but 0 for equal names, and 1 if the known one continues the other. */
+    private static String keyOf(String name) {
+        String uniform = TextForm.uniform(name);
+        return uniform.startsWith(PREFIX) ? uniform.substring(PREFIX.length()) : uniform;
+    }
+
+    /** Levenshtein's distance, but 0 if the known name continues the given one. */
     private static int distance(String given, String known) {
         if (known.startsWith(given)) {
-            return known.length() == given.length() ? 0 : 1;
+            return 0;
         }
         int[] row = IntStream.rangeClosed(0, known.length()).toArray();
         for (int i = 0; i < given.length(); i++) {
@@ -116,6 +129,6 @@ final class TextSettings {
                 row[j] = Math.min(replacing, 1 + Math.min(row[j], row[j - 1]));
             }
         }
-        return 1 + row[known.length()];
+        return row[known.length()];
     }
 }
