@@ -3,9 +3,14 @@ package io.kvmesh.gossip;
 import io.kvmesh.api.MemberState;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.transport.PeerAddress;
+import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Where other members may be found, and who answered there. Confined to the control lane.
@@ -18,18 +23,55 @@ public final class Seeds {
 
     private final GossipSeams seams;
     private final Roster roster;
-    private final List<PeerAddress> addresses;
+    private final List<PeerAddress> named;
+    private final List<Source> sources = new ArrayList<>();
+    /** The named seeds, and those that the sources have returned last. */
+    private Set<PeerAddress> addresses;
+
     private final Map<PeerAddress, NodeId> found = new HashMap<>();
+
+    /** Where addresses come from that the settings do not name. */
+    public enum Origin {
+        /** Its addresses count as named seeds do. */
+        SUPPLIER,
+        /** Its addresses may be those of members that are gone, so no second member is expected because of them. */
+        TIE_BREAKER
+    }
+
+    /** @param addresses null until the source has answered */
+    private record Source(Origin origin, @Nullable List<PeerAddress> addresses) {}
 
     /** @param addresses without the one by which this member is known to others */
     Seeds(GossipSeams seams, Roster roster, List<PeerAddress> addresses) {
         this.seams = seams;
         this.roster = roster;
-        this.addresses = addresses;
+        this.named = addresses;
+        this.addresses = new LinkedHashSet<>(addresses);
     }
 
     List<PeerAddress> all() {
-        return addresses;
+        return List.copyOf(addresses);
+    }
+
+    /** Declares the sources that {@link #onDiscovered} will name by their index. */
+    public void expect(List<Origin> origins) {
+        origins.forEach(origin -> sources.add(new Source(origin, null)));
+    }
+
+    /** Replaces the addresses of a source. New ones are dialled, and those that no source has any more are not. */
+    public void onDiscovered(int index, List<PeerAddress> discovered) {
+        List<PeerAddress> others = discovered.stream()
+                .filter(seed -> !seed.equals(roster.self().address()))
+                .toList();
+        sources.set(index, new Source(sources.get(index).origin(), others));
+        Set<PeerAddress> before = addresses;
+        addresses = new LinkedHashSet<>(named);
+        sources.forEach(source -> addresses.addAll(Objects.requireNonNullElse(source.addresses(), List.of())));
+        found.keySet().retainAll(addresses);
+        before.stream().filter(seed -> !addresses.contains(seed)).forEach(seams.sessions()::stopConnecting);
+        addresses.stream()
+                .filter(seed -> !before.contains(seed) && !isAlive(seed))
+                .forEach(seams.sessions()::connect);
     }
 
     public void onFound(PeerAddress seed, NodeId node) {
@@ -46,7 +88,15 @@ public final class Seeds {
         if (seams.expectedMembers() > 0) {
             return seams.expectedMembers();
         }
-        return addresses.stream().allMatch(this::isSelf) ? 1 : MEMBERS_WITH_SEEDS;
+        boolean isOnlyOne = namesNoOther(named)
+                && sources.stream()
+                        .allMatch(source -> source.origin() != Origin.SUPPLIER || namesNoOther(source.addresses()));
+        return isOnlyOne ? 1 : MEMBERS_WITH_SEEDS;
+    }
+
+    /** A source that has not answered may name another member yet. */
+    private boolean namesNoOther(@Nullable List<PeerAddress> seeds) {
+        return seeds != null && seeds.stream().allMatch(this::isSelf);
     }
 
     boolean include(NodeId node) {
@@ -55,7 +105,8 @@ public final class Seeds {
     }
 
     public boolean haveAllAnswered() {
-        return addresses.stream().allMatch(seed -> isSelf(seed) || isAlive(seed));
+        return sources.stream().allMatch(source -> source.addresses() != null)
+                && addresses.stream().allMatch(seed -> isSelf(seed) || isAlive(seed));
     }
 
     /**

@@ -5,6 +5,7 @@ import io.kvmesh.gossip.Gossip;
 import io.kvmesh.gossip.GossipMessage;
 import io.kvmesh.gossip.GossipMessage.Delta;
 import io.kvmesh.gossip.Place;
+import io.kvmesh.gossip.Seeds;
 import io.kvmesh.membership.MemberRecords.SavedRing;
 import io.kvmesh.metadata.NodeStore;
 import io.kvmesh.metadata.NodeStore.KnownPeer;
@@ -155,6 +156,21 @@ final class ControlLoop {
 
     void onFound(PeerAddress seed, NodeId node) {
         gossip.seeds().onFound(seed, node);
+        ring.onNews();
+        publishChanges();
+    }
+
+    void expectSeeds(List<Seeds.Origin> sources) {
+        gossip.seeds().expect(sources);
+    }
+
+    void onSeeds(int source, List<PeerAddress> addresses) {
+        int expected = expectedMembers();
+        gossip.seeds().onDiscovered(source, addresses);
+        if (expected != expectedMembers()) {
+            // The opening compares the expected members with each new view.
+            views.onChanged(seams.self().node());
+        }
         ring.onNews();
         publishChanges();
     }

@@ -9,6 +9,7 @@ import io.kvmesh.gossip.GossipCodec;
 import io.kvmesh.gossip.GossipConfig;
 import io.kvmesh.gossip.GossipMessage.Probe;
 import io.kvmesh.gossip.Place;
+import io.kvmesh.gossip.Seeds;
 import io.kvmesh.membership.ClusterView.RingViews;
 import io.kvmesh.membership.MemberRecords.SavedRing;
 import io.kvmesh.metadata.NodeStore;
@@ -63,6 +64,7 @@ public final class Membership implements PeerSessions.Listener {
     private volatile RingEpoch streamed = RingEpoch.NONE;
 
     private volatile int expectedMembers;
+    private volatile List<Seeds.Origin> seedSources = List.of();
     private volatile Runnable afterView = () -> {};
 
     // Only on the control lane:
@@ -140,6 +142,7 @@ public final class Membership implements PeerSessions.Listener {
                     closed::get,
                     convergence);
             loop = begun;
+            begun.expectSeeds(seedSources);
             expectedMembers = begun.expectedMembers();
             begun.start(peers, saved, watched);
             beforeStart.forEach(Runnable::run);
@@ -264,6 +267,16 @@ public final class Membership implements PeerSessions.Listener {
         whenStarted(running -> running.onCrashEvidence(peer));
     }
 
+    /** Declares the sources of further seeds. Before {@link #start}. */
+    public void expectSeeds(List<Seeds.Origin> sources) {
+        seedSources = sources;
+    }
+
+    /** The source with this index has returned these addresses. Any thread. */
+    public void onSeeds(int source, List<PeerAddress> addresses) {
+        onLane(() -> whenStarted(running -> running.onSeeds(source, addresses)));
+    }
+
     /** For how many members a ring is founded, this one included. Fewer once its seeds turn out to be this member. */
     public int expectedMembers() {
         return expectedMembers;
@@ -295,6 +308,7 @@ public final class Membership implements PeerSessions.Listener {
     }
 
     private void publish(ClusterView changed) {
+        expectedMembers = loop == null ? expectedMembers : loop.expectedMembers();
         seams.listener().beforeView(changed);
         view = changed;
         seams.listener().onViewChanged(changed);

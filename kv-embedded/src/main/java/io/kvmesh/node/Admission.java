@@ -118,14 +118,15 @@ final class Admission implements PeerSessions.Listener {
      * Returns when the expected members are alive, or this member may serve without them.
      *
      * @param wasMember whether an earlier run of this member was in a ring
+     * @param discovered what the sources of further seeds have answered, for an error message
      */
-    void await(boolean wasMember) {
-        awaitMembers(wasMember);
+    void await(boolean wasMember, Supplier<String> discovered) {
+        awaitMembers(wasMember, discovered);
         requireOwnIdentity(wasMember);
     }
 
     /** Waits for a view from {@code Lane.CONTROL} in any case: before that, the ring lacks the remembered members. */
-    private void awaitMembers(boolean wasMember) {
+    private void awaitMembers(boolean wasMember, Supplier<String> discovered) {
         long deadlineNanos =
                 environment.clock().monotonicNanos() + config.joinTimeout().toNanos();
         try {
@@ -146,7 +147,7 @@ final class Admission implements PeerSessions.Listener {
                     "not admitted to cluster '" + config.cluster() + "': " + String.join("; ", refused) + "; " + state);
         }
         if (!wasMember) {
-            throw new StoreException(state + "; asked " + config.seeds()
+            throw new StoreException(state + "; asked " + config.seeds() + discovered.get()
                     + ". Start the other members, or correct seeds or expectMembers.");
         }
         // A member that comes back serves what it has: the others may be the ones that are down.

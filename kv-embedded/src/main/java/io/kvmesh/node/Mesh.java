@@ -112,6 +112,7 @@ final class Mesh implements Membership.Listener {
     private final AntiEntropy antiEntropy;
     private final MemberClocks clocks;
     private final Admission admission;
+    private final SeedDiscovery discovery;
     private final CertificateWatch certificate;
     private final Signal returned = new Signal();
     private final DirectoryHistory directoryHistory;
@@ -168,6 +169,7 @@ final class Mesh implements Membership.Listener {
                 environment.scheduler(),
                 random.split(),
                 this);
+        discovery = new SeedDiscovery(config, environment, membership);
         Jobs jobs = new Jobs(environment.scheduler(), environment.clock(), environment.blocking());
         repairSeams = new RepairSeams(
                 engine,
@@ -369,7 +371,7 @@ final class Mesh implements Membership.Listener {
         } catch (NodeStoreException e) {
             throw new StoreException(String.valueOf(e.getMessage()), e);
         }
-        admission.await(wasMember);
+        admission.await(wasMember, discovery::describe);
         rebuild.start();
         clocks.start();
         // Both need the ring: a member that it lacks would not be asked, and hints for it would seem useless.
@@ -461,6 +463,7 @@ final class Mesh implements Membership.Listener {
         seeds.stream().filter(seed -> !seed.equals(address)).forEach(admission::expectAnswerOf);
         // Others may ask for it, and say when partitions were compared, as soon as this member tells its place.
         repairHistory.load(opened, repairSeams.engine().maps());
+        discovery.start(address);
         membership.start(address, Place.of(config), seeds, opened);
         directoryHistory.start();
         return wasMember;
@@ -479,6 +482,7 @@ final class Mesh implements Membership.Listener {
     /** Ends the work in the background, says goodbye to the others, closes the transport, then the node store. */
     void close(Coordinator coordinator) {
         stepBack(coordinator.hasWrittenLoosely());
+        discovery.close();
         clocks.close();
         repairSeams.jobs().close();
         await(handoff.close(), HINTS_CLOSE_NANOS);

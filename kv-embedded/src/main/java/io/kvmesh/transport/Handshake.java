@@ -113,6 +113,13 @@ final class Handshake {
         begin(attempt);
     }
 
+    void stopConnecting(PeerAddress address) {
+        HelloAttempt attempt = attemptsByAddress.get(address);
+        if (attempt != null) {
+            finish(attempt);
+        }
+    }
+
     void connect(PeerId peer, PeerAddress address) {
         if (!peer.node().equals(self.peer().node()) && !isAgreed(peer.node(), peer.generation())) {
             greet(peer, address);

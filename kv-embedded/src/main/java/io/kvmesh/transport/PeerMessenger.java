@@ -182,6 +182,11 @@ public final class PeerMessenger implements Messenger, PeerSessions, AutoCloseab
     }
 
     @Override
+    public void stopConnecting(PeerAddress address) {
+        onControl(to -> to.stopConnecting(address));
+    }
+
+    @Override
     public void connect(PeerId peer, PeerAddress address) {
         onControl(to -> to.connect(peer, address));
     }

@@ -11,6 +11,9 @@ public interface PeerSessions {
     /** Says hello to whoever listens at an address, again and again, until a session is agreed or refused. */
     void connect(PeerAddress address);
 
+    /** Ends the hellos of {@link #connect(PeerAddress)}. A session that was agreed stays. */
+    default void stopConnecting(PeerAddress address) {}
+
     /** Says hello to a known member, again and again, until a session with this generation or a later one is agreed. */
     void connect(PeerId peer, PeerAddress address);
 

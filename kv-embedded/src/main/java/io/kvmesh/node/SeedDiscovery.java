@@ -1,0 +1,199 @@
+package io.kvmesh.node;
+
+import io.kvmesh.api.KvConfig;
+import io.kvmesh.api.TieBreaker;
+import io.kvmesh.gossip.Seeds;
+import io.kvmesh.membership.Membership;
+import io.kvmesh.runtime.Job;
+import io.kvmesh.runtime.Lane;
+import io.kvmesh.transport.PeerAddress;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.Callable;
+import java.util.concurrent.TimeUnit;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Asks the seed suppliers and the tie-breaker for addresses, and passes them to gossip. Safe for any thread.
+ *
+ * <p>A timer on the control thread decides when a source is due. The call itself runs on {@link Lane#EXTERNAL}, since
+ * it may block for ever. A source that fails keeps its last addresses, and is no problem of the member's health:
+ * members that have met do not need it.
+ */
+final class SeedDiscovery {
+    static final int SEEDS_MAX = 1_000;
+    /** So many calls of one source may hang. Each takes a thread that the tie-breaker's votes need as well. */
+    static final int CALLS_MAX = 2;
+    /** After so many gossip intervals a source is asked again, if other members are known or its call hangs. */
+    static final int REFRESH_INTERVALS = 10;
+
+    private static final Logger LOG = LoggerFactory.getLogger(SeedDiscovery.class);
+    /** The period that {@link TieBreaker#announce} promises. */
+    private static final long REFRESH_NANOS_MAX = TimeUnit.SECONDS.toNanos(10);
+
+    private static final Pattern SEED = Pattern.compile("([\\w.-]{1,255}|\\[[\\w:.%]{2,255}]):\\d{1,5}");
+
+    private final KvConfig config;
+    private final Environment environment;
+    private final Membership membership;
+    private final long refreshNanos;
+    private volatile List<Source> sources = List.of();
+    private volatile boolean closed;
+
+    SeedDiscovery(KvConfig config, Environment environment, Membership membership) {
+        this.config = config;
+        this.environment = environment;
+        this.membership = membership;
+        this.refreshNanos = Math.min(
+                REFRESH_NANOS_MAX, REFRESH_INTERVALS * config.gossipInterval().toNanos());
+    }
+
+    /** Call this before the membership starts, which must not found a ring before the suppliers have answered. */
+    void start(PeerAddress ownAddress) {
+        List<Source> all = new ArrayList<>();
+        for (var supplier : config.seedSuppliers()) {
+            all.add(new Source(all.size(), "the seed supplier", Seeds.Origin.SUPPLIER, supplier::get));
+        }
+        config.tieBreaker()
+                .ifPresent(store -> all.add(new Source(
+                        all.size(), "the tie-breaker", Seeds.Origin.TIE_BREAKER, () -> exchange(store, ownAddress))));
+        sources = List.copyOf(all);
+        membership.expectSeeds(all.stream().map(source -> source.origin).toList());
+        if (!all.isEmpty()) {
+            long intervalNanos = Math.min(refreshNanos, config.gossipInterval().toNanos());
+            environment
+                    .scheduler()
+                    .job(Lane.CONTROL, "looking for seeds", intervalNanos, () -> round(intervalNanos))
+                    .runSoon();
+        }
+    }
+
+    void close() {
+        closed = true;
+    }
+
+    /** What each source has answered, for the error of a member that finds too few others. */
+    String describe() {
+        return sources.stream().map(source -> "; " + source.describe()).collect(Collectors.joining());
+    }
+
+    /** Of two members that start together, at least one sees the other, since each announces itself first. */
+    private List<String> exchange(TieBreaker store, PeerAddress ownAddress) throws IOException {
+        if (!config.dataless()) {
+            store.announce(config.cluster(), ownAddress.toString());
+        }
+        return store.addresses(config.cluster());
+    }
+
+    private long round(long intervalNanos) {
+        if (closed) {
+            return Job.WHEN_ASKED;
+        }
+        boolean isAlone = membership.view().aliveCount() <= 1;
+        sources.forEach(source -> source.askIfDue(isAlone));
+        return intervalNanos;
+    }
+
+    private static @Nullable PeerAddress parse(@Nullable Object entry) {
+        if (!(entry instanceof String text) || !SEED.matcher(text.strip()).matches()) {
+            return null;
+        }
+        try {
+            PeerAddress address = PeerAddress.parse(text.strip());
+            return address.port() == 0 ? null : address;
+        } catch (IllegalArgumentException e) {
+            return null;
+        }
+    }
+
+    /** One supplier, or the tie-breaker. Guarded by its own monitor, which is not held during a call. */
+    private final class Source {
+        private final int index;
+        private final String name;
+        private final Seeds.Origin origin;
+        private final Callable<? extends @Nullable Collection<?>> call;
+
+        private int callsRunning;
+        private long callsBegun;
+        private long latestCallEnded;
+        private long askedNanos;
+        private String outcome = "has not returned";
+        private boolean isFaulty;
+
+        Source(int index, String name, Seeds.Origin origin, Callable<? extends @Nullable Collection<?>> call) {
+            this.index = index;
+            this.name = name;
+            this.origin = origin;
+            this.call = call;
+        }
+
+        synchronized String describe() {
+            return name + " " + outcome;
+        }
+
+        synchronized void askIfDue(boolean isAlone) {
+            long nowNanos = environment.clock().monotonicNanos();
+            boolean isDue = (isAlone && latestCallEnded == callsBegun)
+                    || callsBegun == 0
+                    || nowNanos - askedNanos >= refreshNanos;
+            long number = callsBegun + 1;
+            if (isDue && callsRunning < CALLS_MAX && environment.scheduler().offer(Lane.EXTERNAL, () -> ask(number))) {
+                callsRunning++;
+                callsBegun = number;
+                askedNanos = nowNanos;
+            }
+        }
+
+        private void ask(long number) {
+            try {
+                Collection<?> entries = Objects.requireNonNull(call.call(), "the result is null");
+                List<PeerAddress> seeds = entries.stream()
+                        .limit(SEEDS_MAX)
+                        .map(SeedDiscovery::parse)
+                        .filter(Objects::nonNull)
+                        .toList();
+                onResult(number, seeds, entries.size() - seeds.size());
+            } catch (Exception | LinkageError e) {
+                report(number, "failed: " + e, e);
+            } finally {
+                onEnd(number);
+            }
+        }
+
+        private synchronized void onResult(long number, List<PeerAddress> seeds, long skipped) {
+            // A list of nothing but rubbish does not say that this member is the only one.
+            if (number > latestCallEnded && (skipped == 0 || !seeds.isEmpty())) {
+                membership.onSeeds(index, seeds);
+            }
+            if (skipped > 0) {
+                report(number, "returned " + skipped + " entries that are not host:port, or too many", null);
+            } else if (number > latestCallEnded) {
+                outcome = "returned " + seeds;
+                isFaulty = false;
+            }
+        }
+
+        /** Logs the first of a series of faults only. */
+        private synchronized void report(long number, String fault, @Nullable Throwable cause) {
+            if (number > latestCallEnded && !closed) {
+                if (!isFaulty) {
+                    LOG.warn("Looking for other members, {} {}; it is asked again", name, fault, cause);
+                }
+                outcome = fault;
+                isFaulty = true;
+            }
+        }
+
+        private synchronized void onEnd(long number) {
+            callsRunning--;
+            latestCallEnded = Math.max(latestCallEnded, number);
+        }
+    }
+}
