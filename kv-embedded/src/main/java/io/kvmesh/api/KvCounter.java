@@ -7,8 +7,8 @@ package io.kvmesh.api;
  * <p>A call that fails with an outcome of UNKNOWN may have counted, see {@link KvException#outcome()}. Counting once
  * more would then count twice.
  *
- * <p>Where one of two members has crashed and there is no witness, calls throw {@link UnavailableException}: see
- * {@link KvSettings#goOnAloneAfter}.
+ * <p>Where one of two members has crashed and there is neither a witness nor a {@link TieBreaker}, calls throw
+ * {@link UnavailableException}: see {@link KvSettings#goOnAloneAfter}.
  */
 public interface KvCounter {
     long get();

@@ -21,8 +21,8 @@ import java.util.Optional;
  * than half a second uses the majority's time. A call right after a start or a jump of the clock first compares
  * the clocks. Two members whose clocks differ have no majority, and each goes by its own.
  *
- * <p>Where one of two members has crashed and there is no witness, calls throw {@link UnavailableException}: see
- * {@link KvSettings#goOnAloneAfter}.
+ * <p>Where one of two members has crashed and there is neither a witness nor a {@link TieBreaker}, calls throw
+ * {@link UnavailableException}: see {@link KvSettings#goOnAloneAfter}.
  */
 public interface KvLock {
     /**

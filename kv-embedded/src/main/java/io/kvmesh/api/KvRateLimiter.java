@@ -10,8 +10,9 @@ package io.kvmesh.api;
  * <p>A changed limit of the same name has its new rate at once. It starts with all of its permits if the old limit
  * needs more than the new span to recover, and otherwise with the part that has recovered.
  *
- * <p>Where one of two members has crashed and there is no witness, calls throw {@link UnavailableException}: see
- * {@link KvSettings#goOnAloneAfter}.
+ * <p>When one of two members goes on alone, the limit goes on from its last state. After a network partition without
+ * a witness or tie-breaker both members go on, and each grants the whole limit until they meet. Without
+ * {@link KvSettings#fastFailover} calls throw {@link UnavailableException} instead.
  */
 public interface KvRateLimiter {
     /**

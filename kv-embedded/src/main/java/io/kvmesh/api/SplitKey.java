@@ -5,7 +5,7 @@ package io.kvmesh.api;
  * key of its own, so a split key takes more additions than a {@link KvCounter}, and reading it costs more.
  *
  * <p>No addition is lost. A call that fails with an outcome of UNKNOWN may have counted. As for a counter, calls throw
- * {@link UnavailableException} where one of two members has crashed and there is no witness.
+ * {@link UnavailableException} where one of two members has crashed and there is no witness or tie-breaker.
  */
 public interface SplitKey {
     /** Adds a number, which may be negative. The sum overflows as a {@code long} does. */

@@ -11,7 +11,7 @@ import javax.sql.DataSource;
  *
  * <p>An implementation needs a store with a linearizable, durable compare-and-set, such as a SQL database, etcd or S3.
  * It must read from the primary, and must not report a write that a failover of the store could lose. The value of a
- * row is opaque. Its size is about 2 kB for each member of the ring.
+ * row is opaque. It is small as a rule, and has up to 4 kB for each member while the ring changes.
  *
  * <p>Members call these methods on background threads, never within a call of a map. A method may block. Several
  * threads and processes call the methods at the same time.

@@ -34,6 +34,7 @@ public final class EndpointState {
     static final int TROUBLE = 6;
     public static final int ATTENDANCE = 7;
     public static final int PROTOCOL = 9;
+    public static final int TIE_BREAKER = 12;
 
     public static final int TOKEN_BYTES = 16;
     public static final int TOKENS_MAX = 4_096;
@@ -170,6 +171,14 @@ public final class EndpointState {
     /** The newest wire protocol version that the member speaks; 0 if only its address is known. */
     public int protocol() {
         return protocol;
+    }
+
+    /** The identity of the row that the member reads in its tie-breaker, 0 if it knows none; null without one. */
+    public @Nullable NodeId tieBreakerRow() {
+        Field field = fields.get(TIE_BREAKER);
+        return field == null || field.bytes().length < Long.BYTES
+                ? null
+                : new NodeId(new ByteReader(field.bytes()).readLong());
     }
 
     /** What the member knows of the ring. */

@@ -76,6 +76,7 @@ public final class MapState<K, V> {
     private volatile @Nullable String ended;
 
     private volatile boolean readOnly;
+    private volatile BooleanSupplier servesAlone = () -> false;
 
     /** The largest value that the last batch has read. Until one has, values are taken to be large. */
     volatile int readBytes = BulkCalls.WINDOW_BYTES_MAX / 4;
@@ -164,6 +165,11 @@ public final class MapState<K, V> {
     /** Makes all further writes through this state fail. Users inspect system maps through such a state. */
     public void refuseWrites() {
         readOnly = true;
+    }
+
+    /** While the condition holds, this atomic map also serves when one of two members assumes that it is alone. */
+    public void serveAloneIf(BooleanSupplier condition) {
+        servesAlone = condition;
     }
 
     void requireWritable() {
@@ -341,7 +347,7 @@ public final class MapState<K, V> {
     }
 
     private Coordinator coordinator() {
-        return agreement.atomic() ? certain : coordinator;
+        return agreement.atomic() && !servesAlone.getAsBoolean() ? certain : coordinator;
     }
 
     /** See {@link Coordinator#future}. What the store refuses before anything is begun comes with the future, too. */

@@ -67,7 +67,7 @@ final class ControlLoop {
         this.protocols = new MemberProtocols(records);
         this.views = new ViewBuilder(seams, protocols);
         this.gossip = new Gossip(seams.ofGossip(), ownAddress, place, seedAddresses, records::saveDepartures, views);
-        this.ring = new RingAgreement(seams, gossip.roster(), views, records, vote, gossip.seeds());
+        this.ring = new RingAgreement(seams, gossip.roster(), views, records, vote, gossip.seeds(), this::submit);
         long intervalNanos = seams.config().gossipIntervalNanos();
         this.tickNanos = intervalNanos / Gossip.TICKS_PER_INTERVAL;
         this.rounds = seams.scheduler().job(Lane.CONTROL, "gossiping", intervalNanos, this::round);
@@ -97,9 +97,21 @@ final class ControlLoop {
     }
 
     void onRing(PeerId from, RingMessage message) {
-        ring.onMessage(from, message);
+        ring.onMessage(from.node(), message);
         ring.onNews();
         publishChanges();
+    }
+
+    /** Runs a task of the ring's agreement on the control thread. Safe for any thread. */
+    private void submit(Runnable task) {
+        seams.scheduler().schedule(Lane.CONTROL, 0, () -> {
+            if (!stopped.getAsBoolean()) {
+                catchUp();
+                task.run();
+                ring.onNews();
+                publishChanges();
+            }
+        });
     }
 
     void streamed(RingEpoch change) {

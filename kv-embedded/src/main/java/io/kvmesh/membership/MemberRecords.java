@@ -31,6 +31,7 @@ final class MemberRecords {
     static final String DEPARTED = "ring-departed";
     static final String ALONE = "ring-alone";
     static final String PROTOCOLS = "member-protocols";
+    static final String TIE_BREAKER = "ring-tie-breaker";
 
     /** By their stored codes. */
     private static final List<Solitude.Kind> KINDS =
@@ -67,27 +68,29 @@ final class MemberRecords {
     }
 
     private Paxos.Vote vote() {
-        return read(VOTE, "this member's vote", Paxos.Vote.NONE, body -> {
-            return new Paxos.Vote(
-                    RingCodec.readEpoch(body),
-                    RingCodec.readBallot(body),
-                    RingCodec.readBallot(body),
-                    body.readUnsignedByte() == 0 ? null : RingCodec.decodeState(body.readSizedBytes()));
-        });
+        return read(VOTE, "this member's vote", Paxos.Vote.NONE, Paxos.Vote::readFrom);
     }
 
     /** @throws NodeStoreException if it cannot be saved */
     void save(Paxos.Vote vote) {
         ByteWriter writer = RingCodec.newPayload(64);
-        RingCodec.putEpoch(writer, vote.epoch());
-        RingCodec.putBallot(writer, vote.promised());
-        RingCodec.putBallot(writer, vote.accepted());
-        RingState state = vote.state();
-        writer.putByte(state == null ? 0 : 1);
-        if (state != null) {
-            writer.putSizedBytes(RingCodec.encode(state));
-        }
+        vote.writeTo(writer);
         write(VOTE, RingCodec.finish(writer));
+    }
+
+    /** @throws NodeStoreException if it cannot be read */
+    RowHistory.Mark tieBreakerMark() {
+        return read(
+                TIE_BREAKER,
+                "the record " + TIE_BREAKER,
+                RowHistory.Mark.NONE,
+                body -> new RowHistory.Mark(new NodeId(body.readLong()), body.readLong()));
+    }
+
+    /** @throws NodeStoreException if it cannot be saved */
+    void save(RowHistory.Mark mark) {
+        ByteWriter writer = RingCodec.newPayload(16).putLong(mark.identity().value());
+        write(TIE_BREAKER, RingCodec.finish(writer.putLong(mark.writes())));
     }
 
     private List<RingState> dissolved() {

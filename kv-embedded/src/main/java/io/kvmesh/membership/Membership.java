@@ -19,6 +19,7 @@ import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.ring.Partitioner;
 import io.kvmesh.ring.Replication;
+import io.kvmesh.ring.RingState;
 import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.Invariants;
 import io.kvmesh.runtime.Lane;
@@ -421,6 +422,19 @@ public final class Membership implements PeerSessions.Listener {
          * leave; {@link RingEpoch#NONE} while that is not so. Called often.
          */
         default void onSettled(RingEpoch state) {}
+
+        /** The tie-breaker that this member is configured with. Asked once. */
+        default Optional<TieBreakerSetting> tieBreaker() {
+            return Optional.empty();
+        }
+
+        /** Tells why the tie-breaker could not vote now; empty if it could, or there is none. Called often. */
+        default void onTieBreakerProblem(Optional<String> problem) {}
+
+        /** Whether evidence of a crash lets one of two members of this ring go on alone without waiting. */
+        default boolean failsOverFast(RingState state) {
+            return false;
+        }
 
         /** Another view was published. */
         void onViewChanged(ClusterView view);

@@ -1,5 +1,7 @@
 package io.kvmesh.membership;
 
+import io.kvmesh.codec.ByteReader;
+import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.membership.RingMessage.Kind;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
@@ -62,6 +64,48 @@ final class Paxos {
             Ballot accepted,
             @Nullable RingState state) {
         static final Vote NONE = new Vote(RingEpoch.NONE, Ballot.NONE, Ballot.NONE, null);
+
+        void writeTo(ByteWriter writer) {
+            RingCodec.putEpoch(writer, epoch);
+            RingCodec.putBallot(writer, promised);
+            RingCodec.putBallot(writer, accepted);
+            writer.putByte(state == null ? 0 : 1);
+            if (state != null) {
+                writer.putSizedBytes(RingCodec.encode(state));
+            }
+        }
+
+        static Vote readFrom(ByteReader reader) {
+            return new Vote(
+                    RingCodec.readEpoch(reader),
+                    RingCodec.readBallot(reader),
+                    RingCodec.readBallot(reader),
+                    reader.readUnsignedByte() == 0 ? null : RingCodec.decodeState(reader.readSizedBytes()));
+        }
+    }
+
+    /** What an acceptor must save, and the reply that it may send afterwards. */
+    record Step(Vote vote, RingMessage reply) {}
+
+    /** The rule of an acceptor for PREPARE and ACCEPT. Returns null for a request that is not well formed. */
+    static @Nullable Step vote(Vote saved, RingMessage asked) {
+        RingEpoch epoch = asked.epoch();
+        Vote current = saved.epoch().equals(epoch) ? saved : new Vote(epoch, Ballot.NONE, Ballot.NONE, null);
+        if (asked.ballot().isBelow(current.promised())) {
+            return new Step(saved, new RingMessage(Kind.REFUSED, epoch, current.promised(), Ballot.NONE, null));
+        }
+        if (asked.kind() == Kind.PREPARE) {
+            return new Step(
+                    new Vote(epoch, asked.ballot(), current.accepted(), current.state()),
+                    new RingMessage(Kind.PROMISE, epoch, asked.ballot(), current.accepted(), current.state()));
+        }
+        RingState state = asked.state();
+        if (state == null || !state.epoch().equals(epoch)) {
+            return null;
+        }
+        return new Step(
+                new Vote(epoch, asked.ballot(), asked.ballot(), state),
+                new RingMessage(Kind.ACCEPTED, epoch, asked.ballot(), Ballot.NONE, null));
     }
 
     /**
@@ -177,6 +221,13 @@ final class Paxos {
             }
         }
 
+        /** Gives the present attempt its full time again, since a slow voter is still working on its reply. */
+        void extend() {
+            if (attempt != null) {
+                attempt.rounds = 0;
+            }
+        }
+
         /** Lets the next attempt begin before the next round, although the last one was refused. */
         void hurry() {
             refused = false;
@@ -248,26 +299,12 @@ final class Paxos {
             if (known.standing(seams.self().node()) != RingState.Standing.MEMBER) {
                 return null;
             }
-            Vote current =
-                    vote.epoch().equals(asked.epoch()) ? vote : new Vote(asked.epoch(), Ballot.NONE, Ballot.NONE, null);
-            if (asked.ballot().isBelow(current.promised())) {
-                return new RingMessage(Kind.REFUSED, asked.epoch(), current.promised(), Ballot.NONE, null);
-            }
-            return asked.kind() == Kind.PREPARE ? promise(current, asked) : accept(asked);
-        }
-
-        private RingMessage promise(Vote current, RingMessage asked) {
-            save(new Vote(asked.epoch(), asked.ballot(), current.accepted(), current.state()));
-            return new RingMessage(Kind.PROMISE, asked.epoch(), asked.ballot(), current.accepted(), current.state());
-        }
-
-        private @Nullable RingMessage accept(RingMessage asked) {
-            RingState state = asked.state();
-            if (state == null || !state.epoch().equals(asked.epoch())) {
+            Step step = vote(vote, asked);
+            if (step == null) {
                 return null;
             }
-            save(new Vote(asked.epoch(), asked.ballot(), asked.ballot(), state));
-            return new RingMessage(Kind.ACCEPTED, asked.epoch(), asked.ballot(), Ballot.NONE, null);
+            save(step.vote());
+            return step.reply();
         }
 
         private void save(Vote changed) {

@@ -9,10 +9,10 @@ import io.kvmesh.metadata.NodeStoreException;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.ring.RingState;
-import io.kvmesh.transport.PeerId;
 import io.kvmesh.transport.Verb;
 import java.util.HashSet;
 import java.util.Set;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -34,6 +34,7 @@ final class RingAgreement {
     private final Founding founding;
     private final Merging merging;
     private final RollCall rollCall;
+    private final TieBreakerVoter tieBreaker;
     private RingEpoch asked = RingEpoch.NONE;
     /** What others were found to act by in this round; each refused request says it again. */
     private final Set<Difference> differences = new HashSet<>();
@@ -41,14 +42,18 @@ final class RingAgreement {
     /** A member acts by another state of the ring than this one does. */
     private record Difference(NodeId from, RingEpoch theirs, RingEpoch own) {}
 
-    /** @param seeds where other members may be found */
+    /**
+     * @param seeds where other members may be found
+     * @param control runs a task on the control thread, and then {@link #onNews}; safe for any thread
+     */
     RingAgreement(
             MembershipSeams seams,
             Roster roster,
             ViewBuilder views,
             MemberRecords records,
             Paxos.Vote saved,
-            Seeds seeds) {
+            Seeds seeds,
+            Consumer<Runnable> control) {
         this.seams = seams;
         this.roster = roster;
         this.views = views;
@@ -56,8 +61,9 @@ final class RingAgreement {
         acceptor = new Paxos.Acceptor(seams, records, saved);
         proposer = new Paxos.Proposer(seams.self(), this::send, this::onDecided);
         merging = new Merging(seams, roster, store);
-        rollCall = new RollCall(seams, roster, views, records);
-        planner = new RingPlanner(seams, roster, views, seeds, store, proposer, merging, rollCall);
+        tieBreaker = new TieBreakerVoter(seams, roster, views, records, control, this::onMessage);
+        rollCall = new RollCall(seams, roster, views, records, tieBreaker);
+        planner = new RingPlanner(seams, roster, views, seeds, store, proposer, merging, rollCall, tieBreaker);
         founding = new Founding(seams, roster, store, seeds);
     }
 
@@ -74,6 +80,9 @@ final class RingAgreement {
     }
 
     void round() {
+        if (tieBreaker.isAsked()) {
+            proposer.extend();
+        }
         proposer.round();
         planner.round(acceptor.epoch(), acceptor.accepted());
         asked = RingEpoch.NONE;
@@ -91,6 +100,7 @@ final class RingAgreement {
             proposer.abandon();
         }
         founding.look();
+        tieBreaker.look();
         callTheRoll();
     }
 
@@ -104,7 +114,7 @@ final class RingAgreement {
 
     /** Time has passed, in which members may have gone missing. */
     void tick() {
-
+        tieBreaker.look();
         if (rollCall.isStopping()) {
             proposer.hurry();
         }
@@ -129,17 +139,17 @@ final class RingAgreement {
         }
     }
 
-    void onMessage(PeerId from, RingMessage message) {
+    void onMessage(NodeId from, RingMessage message) {
         switch (message.kind()) {
-            case ASK -> onAsk(from.node(), message.epoch());
+            case ASK -> onAsk(from, message.epoch());
             case STATE -> {
                 RingState told = message.state();
                 if (told != null) {
                     onState(told);
                 }
             }
-            case PREPARE, ACCEPT -> answer(from.node(), message);
-            case PROMISE, ACCEPTED, REFUSED -> proposer.onAnswer(from.node(), message);
+            case PREPARE, ACCEPT -> answer(from, message);
+            case PROMISE, ACCEPTED, REFUSED -> proposer.onAnswer(from, message);
         }
     }
 
@@ -254,8 +264,8 @@ final class RingAgreement {
 
     private void send(NodeId to, RingMessage message) {
         if (to.equals(seams.self().node())) {
-            onMessage(seams.self(), message);
-        } else {
+            onMessage(to, message);
+        } else if (!tieBreaker.takes(to, message)) {
             seams.messenger().sendOneWay(to, Verb.RING, RingCodec.encode(message));
         }
     }

@@ -40,6 +40,9 @@ final class RingCodec {
     private static final int GOES_ON_ALONE = 2;
     private static final int CHANGING = 4;
 
+    /** Marks the witness that stands for the tie-breaker. No setting accepts this name for a data centre or rack. */
+    private static final String TIE_BREAKER = "(tie-breaker)";
+
     private RingCodec() {}
 
     static byte[] encode(RingState state) {
@@ -137,8 +140,14 @@ final class RingCodec {
         byDataCenter.forEach((name, factor) -> writer.putString(name).putByte(factor));
         writer.putByte(
                 state.replication().isPerDataCenter() ? 0 : state.replication().total());
-        writer.putInt(state.seats().size());
-        for (Seat seat : state.seats().values()) {
+        List<Seat> seats = new ArrayList<>(state.seats().values());
+        NodeId row = state.attendance().tieBreaker();
+        if (row != null) {
+            // An older release takes it for a witness that is down. So it keeps the entry, and never goes on alone.
+            seats.add(new Seat(new RingMember(row, 0, TIE_BREAKER, TIE_BREAKER, List.of()), Standing.MEMBER));
+        }
+        writer.putInt(seats.size());
+        for (Seat seat : seats) {
             RingMember member = seat.member();
             writer.putLong(member.node().value())
                     .putByte(seat.standing().code())
@@ -188,7 +197,8 @@ final class RingCodec {
                 (flags & CHANGING) == 0 ? null : readAway(reader),
                 reader.readLong(),
                 (flags & EVEN) != 0,
-                (flags & GOES_ON_ALONE) != 0);
+                (flags & GOES_ON_ALONE) != 0,
+                null);
     }
 
     private static RingState readState(ByteReader reader) {
@@ -199,8 +209,14 @@ final class RingCodec {
         Replication replication = readReplication(reader);
         int count = reader.readCount(SEAT_BYTES_MIN);
         List<Seat> seats = new ArrayList<>(count);
+        NodeId row = null;
         for (int i = 0; i < count; i++) {
-            seats.add(readSeat(reader));
+            Seat seat = readSeat(reader);
+            if (!seat.member().dataCenter().equals(TIE_BREAKER)) {
+                seats.add(seat);
+            } else if (seat.standing() == Standing.MEMBER) {
+                row = seat.member().node();
+            }
         }
         if (epoch.number() <= 0 || changeNumber < 0) {
             throw new MalformedBytesException("a state of the ring has number " + epoch.number());
@@ -209,7 +225,7 @@ final class RingCodec {
             return RingState.dissolved(epoch, foundedMicros, replication, reader.readLong());
         }
         return new RingState(epoch, foundedMicros, phase, changeNumber, replication, seats)
-                .with(readAttendance(reader));
+                .with(readAttendance(reader).withTieBreaker(row));
     }
 
     private static Replication readReplication(ByteReader reader) {

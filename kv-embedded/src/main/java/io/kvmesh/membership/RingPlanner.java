@@ -48,6 +48,7 @@ final class RingPlanner {
     private final Paxos.Proposer proposer;
     private final Merging merging;
     private final RollCall rollCall;
+    private final TieBreakerVoter tieBreaker;
     /** Members that this one was told to take out of the ring. */
     private final SortedSet<NodeId> condemned = new TreeSet<>();
     /** Those who were to join when this member last tried that in this round. */
@@ -67,7 +68,9 @@ final class RingPlanner {
             RingStore store,
             Paxos.Proposer proposer,
             Merging merging,
-            RollCall rollCall) {
+            RollCall rollCall,
+            TieBreakerVoter tieBreaker) {
+        this.tieBreaker = tieBreaker;
         this.rollCall = rollCall;
         this.seams = seams;
         this.roster = roster;
@@ -209,6 +212,9 @@ final class RingPlanner {
     }
 
     private void formWith(RingState state, List<EndpointState> candidates) {
+        if (!tieBreaker.allowsForming(state, !candidates.isEmpty())) {
+            return;
+        }
         if (candidates.size() + 1 < seeds.expectedMembers()) {
             return;
         }
@@ -435,9 +441,17 @@ final class RingPlanner {
     private boolean propose(RingState state, RingState next) {
         List<NodeId> voters = new ArrayList<>(state.voters());
         voters.removeIf(node -> condemned.contains(node) && !isAlive(node));
+        // With the row's vote, a member could leave everything to another one that has just died.
+        NodeId row = next.attendance().misses(self()) ? null : tieBreaker.voter(state);
+        if (row != null) {
+            voters.add(row);
+        }
         int required = Math.min(voters.size(), majority(state.voters().size()));
         // What some have accepted may be decided much later, when it is not true any more that a member is lost.
-        boolean isPossible = voters.stream().filter(this::isAlive).count() >= required;
+        boolean isPossible = voters.stream()
+                        .filter(node -> node.equals(row) || isAlive(node))
+                        .count()
+                >= required;
         if (isPossible) {
             proposer.propose(next, voters, required);
         }

@@ -42,9 +42,9 @@ import org.slf4j.LoggerFactory;
  *   <li>A member that is being closed begins such a change if a quorum needs it. Members that are down go with it.
  *       A join or leave that is under way is cancelled or finished first, and no other one begins meanwhile.
  *   <li>A member that comes back is briefed once before its change begins, so that the change is short.
- *   <li>Each member of an even pair has everything. So one state is enough to go on without the other. A witness
- *       makes the majority for that state after a crash.
- *   <li>Without a witness the survivor of a pair goes on in {@link Solitude}. If the other member turns out to have
+ *   <li>Each member of an even pair has everything. So one state is enough to go on without the other. A witness or a
+ *       tie-breaker makes the majority for that state after a crash.
+ *   <li>Without either, the survivor of a pair goes on in {@link Solitude}. If the other member turns out to have
  *       written nothing alone, it comes back as one that was away. Else both count at once, so that reads find the
  *       newer value of each key, and brief each other.
  *   <li>Of the members that hear each other, at most one goes on alone: the one that counted last.
@@ -62,6 +62,7 @@ final class RollCall {
     private final Roster roster;
     private final ViewBuilder views;
     private final MemberRecords records;
+    private final TieBreakerVoter tieBreaker;
     private final NodeId self;
     /** Fires when this member may stop; null until it is being closed. */
     private @Nullable Signal mayStop;
@@ -76,11 +77,17 @@ final class RollCall {
     /** Whether the first state of the ring in this run listed this member as away; null before that state. */
     private @Nullable Boolean startedAway;
 
-    RollCall(MembershipSeams seams, Roster roster, ViewBuilder views, MemberRecords records) {
+    RollCall(
+            MembershipSeams seams,
+            Roster roster,
+            ViewBuilder views,
+            MemberRecords records,
+            TieBreakerVoter tieBreaker) {
         this.seams = seams;
         this.roster = roster;
         this.views = views;
         this.records = records;
+        this.tieBreaker = tieBreaker;
         this.self = seams.self().node();
     }
 
@@ -238,7 +245,9 @@ final class RollCall {
             partnerWasEven = !told.ring().epoch().isAfter(state.epoch())
                     && (!told.attendance().apart() || solitude.isApart());
         }
-        if (mayAssume(state) && isReady(self) && roster.silentNanos(partner) >= aloneAfterNanos(state)) {
+        boolean isOverdue = roster.silentNanos(partner) >= aloneAfterNanos(state)
+                || (roster.hasCrashed(partner) && seams.listener().failsOverFast(state));
+        if (mayAssume(state) && isReady(self) && isOverdue) {
             partnerBefore = told;
             become(new Solitude(
                     Solitude.Kind.ASSUMED, state.epoch(), seams.clock().wallMicros()));
@@ -271,7 +280,11 @@ final class RollCall {
     }
 
     private boolean mayAssume(RingState state) {
-        return state.witnesses().isEmpty() && partnerWasEven && aloneAfterNanos(state) > 0;
+        return !hasThirdVote(state) && partnerWasEven && aloneAfterNanos(state) > 0;
+    }
+
+    private boolean hasThirdVote(RingState state) {
+        return !state.witnesses().isEmpty() || tieBreaker.isRequired(state);
     }
 
     /** 0 for never. */
@@ -327,10 +340,9 @@ final class RollCall {
         }
         NodeId partner = partner(state);
         if (partner != null && isPartnerBehind(state)) {
-            boolean isLost = !state.witnesses().isEmpty()
+            boolean isLost = hasThirdVote(state)
                     && isReady(self)
-                    && (roster.silentNanos(partner) >= missingNanos()
-                            || seams.listener().isSilent(partner));
+                    && (isMissing(partner) || seams.listener().isSilent(partner));
             if (isLost || (views.solitude().isAlone() && isMet(partner))) {
                 return state.attended(
                         changing(state, List.of(partner), List.of()).finished());
@@ -482,9 +494,11 @@ final class RollCall {
             }
         }
         boolean isUneven = attendance.isFull() && !attendance.even() && state.isPair();
-        return isUneven && state.holders().stream().allMatch(this::isReady) && haveBriefed(state, this::isThere)
-                ? state.attended(changing(state, List.of(), List.of()))
-                : null;
+        if (isUneven && state.holders().stream().allMatch(this::isReady) && haveBriefed(state, this::isThere)) {
+            return state.attended(changing(state, List.of(), List.of()));
+        }
+        RingState recorded = tieBreaker.nextProposal(state);
+        return recorded != null && allowsMoves(state) ? recorded : null;
     }
 
     private Attendance changing(RingState state, List<NodeId> going, List<NodeId> coming) {
@@ -578,10 +592,14 @@ final class RollCall {
     }
 
     private String describeWait(RingState state, NodeId partner) {
+        if (hasThirdVote(state) && !isPartnerBehind(state)) {
+            return ", which may have newer values" + WAY_OUT;
+        }
         if (!state.witnesses().isEmpty()) {
-            return isPartnerBehind(state)
-                    ? ", or for the vote of the witness, " + names(state.witnesses())
-                    : ", which may have newer values" + WAY_OUT;
+            return ", or for the vote of the witness, " + names(state.witnesses());
+        }
+        if (hasThirdVote(state)) {
+            return ", or for the vote of the tie-breaker" + (tieBreaker.voter(state) == null ? WAY_OUT : "");
         }
         if (aloneAfterNanos(state) == 0) {
             return ", since goOnAloneAfter is zero or not set for this ring" + WAY_OUT;
@@ -634,7 +652,7 @@ final class RollCall {
     }
 
     private boolean isMissing(NodeId node) {
-        return roster.silentNanos(node) >= missingNanos();
+        return roster.silentNanos(node) >= missingNanos() || roster.hasCrashed(node);
     }
 
     private boolean isStaying(NodeId node) {

@@ -146,6 +146,8 @@ final class HealthCheck {
                     .filter(problem ->
                             standing.stream().noneMatch(alert -> alert.text().contains(problem)))
                     .ifPresent(warnings::add);
+            // A planned stop needs no vote of the tie-breaker.
+            mesh.tieBreakerProblem().ifPresent(warnings::add);
         }
         return health(warnings);
     }

@@ -236,6 +236,14 @@ final class MapRegistry {
         return openOwn(map.spec(String.class, valueType));
     }
 
+    /** Opens the map of rate limits: see {@link MapState#serveAloneIf}. */
+    DistributedKvMap<String, Long> openLimits(BooleanSupplier servesAlone) {
+        MapSpec<String, Long> spec = SystemMap.LIMITS.spec(String.class, Long.class);
+        MapState<String, Long> state = ownState(spec);
+        state.serveAloneIf(servesAlone);
+        return view(spec, state);
+    }
+
     /** The view has a state of its own, so that no view derived from it can write either. */
     private <K, V> DistributedKvMap<K, V> openReadOnly(SystemMap map, MapSpec<K, V> spec) {
         Agreement agreement =

@@ -13,6 +13,7 @@ import io.kvmesh.hint.HintLimits;
 import io.kvmesh.hint.HintedHandoff;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.membership.Membership;
+import io.kvmesh.membership.TieBreakerSetting;
 import io.kvmesh.metadata.NodeStore;
 import io.kvmesh.metadata.NodeStoreCopy;
 import io.kvmesh.metadata.NodeStoreException;
@@ -123,6 +124,7 @@ final class Mesh implements Membership.Listener {
 
     private volatile @Nullable String superseded;
     private volatile @Nullable String unsaved;
+    private volatile Optional<String> tieBreakerProblem = Optional.empty();
     private volatile Supplier<List<String>> ownProblems = List::of;
 
     /** Whether this member takes over what it has lost with its power. */
@@ -418,6 +420,25 @@ final class Mesh implements Membership.Listener {
     @Override
     public boolean isSilent(NodeId node) {
         return admission.isSilent(node);
+    }
+
+    @Override
+    public Optional<TieBreakerSetting> tieBreaker() {
+        return TieBreakerSetting.of(config);
+    }
+
+    @Override
+    public void onTieBreakerProblem(Optional<String> problem) {
+        tieBreakerProblem = problem;
+    }
+
+    Optional<String> tieBreakerProblem() {
+        return tieBreakerProblem;
+    }
+
+    @Override
+    public boolean failsOverFast(RingState state) {
+        return config.fastFailover().orElse(!state.isLegacy());
     }
 
     @Override

@@ -38,6 +38,7 @@ import io.kvmesh.replica.PeerCall.RingNews;
 import io.kvmesh.replica.Replica;
 import io.kvmesh.replica.RingFence;
 import io.kvmesh.ring.Partitioner;
+import io.kvmesh.ring.RingState;
 import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.storage.StorageConfig;
@@ -356,7 +357,12 @@ public final class Node implements AutoCloseable {
 
     public KvRateLimiter rateLimiter(String name, int permits, Duration span) {
         return new RateLimiter(
-                maps.openSystem(SystemMap.LIMITS, Long.class), hlc, this::ensureClockCompared, name, permits, span);
+                maps.openLimits(this::failsOverFast), hlc, this::ensureClockCompared, name, permits, span);
+    }
+
+    private boolean failsOverFast() {
+        RingState ring = mesh == null ? null : mesh.view().ringState();
+        return mesh != null && ring != null && mesh.failsOverFast(ring);
     }
 
     public Admin admin() {

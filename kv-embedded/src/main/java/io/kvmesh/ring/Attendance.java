@@ -22,21 +22,28 @@ import org.jspecify.annotations.Nullable;
  *     write may be on one only
  * @param goesOnAlone whether one of a pair goes on alone unless its settings say otherwise. Rings that were founded
  *     before that was possible do not
+ * @param tieBreaker the identity of the tie-breaker's row, which votes beside an even number of voters; null if the
+ *     ring has none
  */
 public record Attendance(
         SortedMap<NodeId, Long> away,
         @Nullable SortedMap<NodeId, Long> next,
         long sinceMicros,
         boolean even,
-        boolean goesOnAlone) {
+        boolean goesOnAlone,
+        @Nullable NodeId tieBreaker) {
     /** Of a state that was stored without one. */
-    public static final Attendance UNSTATED = new Attendance(new TreeMap<>(), null, 0, false, false);
+    public static final Attendance UNSTATED = new Attendance(new TreeMap<>(), null, 0, false, false, null);
 
-    static final Attendance FOUNDED = new Attendance(new TreeMap<>(), null, 0, true, true);
+    static final Attendance FOUNDED = new Attendance(new TreeMap<>(), null, 0, true, true, null);
 
     public Attendance {
         away = Collections.unmodifiableSortedMap(new TreeMap<>(away));
         next = next == null ? null : Collections.unmodifiableSortedMap(new TreeMap<>(next));
+    }
+
+    public Attendance withTieBreaker(@Nullable NodeId row) {
+        return new Attendance(away, next, sinceMicros, even, goesOnAlone, row);
     }
 
     /** Whether a member is away before or after the change that is under way. */
@@ -54,22 +61,23 @@ public record Attendance(
         TreeMap<NodeId, Long> after = new TreeMap<>(away);
         going.forEach(node -> after.putIfAbsent(node, number));
         coming.forEach(after::remove);
-        return new Attendance(away, after, going.isEmpty() ? sinceMicros : nowMicros, even, goesOnAlone);
+        return new Attendance(away, after, going.isEmpty() ? sinceMicros : nowMicros, even, goesOnAlone, tieBreaker);
     }
 
     /** The end of the change: all who count afterwards have what they need. */
     public Attendance finished() {
-        return new Attendance(Objects.requireNonNull(next), null, sinceMicros, true, goesOnAlone);
+        return new Attendance(Objects.requireNonNull(next), null, sinceMicros, true, goesOnAlone, tieBreaker);
     }
 
     public Attendance cancelled() {
-        return new Attendance(away, null, sinceMicros, even, goesOnAlone);
+        return new Attendance(away, null, sinceMicros, even, goesOnAlone, tieBreaker);
     }
 
     /** After members have joined or left a ring that had so many with keys. */
     Attendance among(Set<NodeId> seated, int holdersBefore) {
         TreeMap<NodeId, Long> left = new TreeMap<>(away);
         left.keySet().retainAll(seated);
-        return new Attendance(left, null, sinceMicros, holdersBefore == 1 || (holdersBefore == 2 && even), goesOnAlone);
+        return new Attendance(
+                left, null, sinceMicros, holdersBefore == 1 || (holdersBefore == 2 && even), goesOnAlone, tieBreaker);
     }
 }

@@ -49,7 +49,7 @@ class RingCodecTest {
     private static final RingState DISSOLVED =
             CHANGING.dissolvedInto(RingState.forming(0x66, 5, Replication.of(3), member(ANN, "east", "r1", 1)));
     private static final RingState RETURNING = CHANGING.cancelled()
-            .attended(new Attendance(new TreeMap<>(Map.of(ANN.node(), 4L)), new TreeMap<>(), 17, true, false));
+            .attended(new Attendance(new TreeMap<>(Map.of(ANN.node(), 4L)), new TreeMap<>(), 17, true, false, null));
     private static final RingMessage PROMISE = new RingMessage(
             RingMessage.Kind.PROMISE, CHANGING.epoch(), new Ballot(4, ANN), new Ballot(2, BOB), CHANGING);
     private static final RingMessage ASK = RingMessage.ask(new RingEpoch(0x77, 12));

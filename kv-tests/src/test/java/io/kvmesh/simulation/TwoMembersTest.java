@@ -325,7 +325,7 @@ class TwoMembersTest {
     void theSurvivorOfACrashGoesOnButForAtomicMaps() {
         start(2);
         store(0).counter("c").add(1);
-        cluster.member(1).kill();
+        cluster.member(1).loseMachine();
         pass(20);
         assertThatThrownBy(() -> map(0).get(0)).hasMessageFindingMatch("goes on alone in (9|10|11) s .goOnAloneAfter");
         pass(11);

@@ -1,0 +1,283 @@
+package io.kvmesh.membership;
+
+import io.kvmesh.api.TieBreaker.Row;
+import io.kvmesh.codec.MalformedBytesException;
+import io.kvmesh.membership.RingMessage.Kind;
+import io.kvmesh.metadata.NodeStoreException;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.model.RingEpoch;
+import io.kvmesh.ring.RingState;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BiConsumer;
+import java.util.function.Consumer;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Runs a Paxos acceptor whose state is the tie-breaker's row. Confined to the control thread.
+ *
+ * <p>One exchange runs at a time: for each request of this member's proposer, and every two seconds as a heartbeat.
+ *
+ * <ol>
+ *   <li>The member reads the row.
+ *   <li>It creates a row with a new identity if the row is missing, has lost writes, or belongs to another ring that
+ *       has stopped writing. The new row has no vote until the ring records its identity.
+ *   <li>Otherwise it adds its heartbeat, and applies the request to the row's vote as any acceptor would.
+ *   <li>It writes the row by compare-and-set, and only then hands the reply to the proposer. A conflict repeats the
+ *       exchange. A write with an unknown outcome is a lost reply, and a late write is a delayed request.
+ * </ol>
+ */
+final class RowAcceptor {
+    private static final Logger LOG = LoggerFactory.getLogger(Membership.class);
+    private static final long HEARTBEAT_NANOS = TimeUnit.SECONDS.toNanos(2);
+    private static final long RETRY_NANOS = TimeUnit.SECONDS.toNanos(1);
+    private static final int CONFLICTS_MAX = 16;
+    /** After a refusal the rival gets the time of at least so many calls to finish, and at most twice as many. */
+    private static final int BACK_OFF_CALLS = 4;
+    /** The mark is saved after so many writes: about twice a minute in a ring of two. */
+    private static final int MARK_SAVED_WRITES = 32;
+
+    private final MembershipSeams seams;
+    private final MemberRecords records;
+    private final Supplier<@Nullable RingState> ring;
+    private final BiConsumer<NodeId, RingMessage> replies;
+    private final TieBreakerClient client;
+    private final RowHistory history;
+
+    private RowHistory.Mark savedMark;
+    private @Nullable TieBreakerRow row;
+    private @Nullable String failure;
+    private @Nullable RingMessage request;
+    private @Nullable HandOver handOver;
+    /** The state of the ring that this member knew when the last exchange began. */
+    private RingEpoch exchangedUnder = RingEpoch.NONE;
+
+    private long dueNanos;
+    private long notBeforeNanos;
+    private int conflicts;
+
+    /** The wish to give the row from the ring in this state to a new ring, which goes on without the lost members. */
+    record HandOver(RingEpoch from, List<NodeId> lost, long lineage, Runnable won) {}
+
+    /**
+     * @param ring the latest state that this member knows
+     * @param control runs a task on the control thread; safe for any thread
+     * @param replies takes the messages of the row, with its identity as their sender
+     */
+    RowAcceptor(
+            MembershipSeams seams,
+            TieBreakerSetting setting,
+            MemberRecords records,
+            Supplier<@Nullable RingState> ring,
+            Consumer<Runnable> control,
+            BiConsumer<NodeId, RingMessage> replies) {
+        this.seams = seams;
+        this.records = records;
+        this.ring = ring;
+        this.replies = replies;
+        this.client = new TieBreakerClient(seams, setting.store(), setting.cluster(), control, this::onFailure);
+        this.savedMark = loadMark(records);
+        this.history = new RowHistory(savedMark);
+        this.dueNanos = nowNanos();
+        this.notBeforeNanos = dueNanos;
+    }
+
+    /** The row after the last exchange that succeeded; null if there was none, or the row had lost writes. */
+    @Nullable
+    TieBreakerRow row() {
+        return row;
+    }
+
+    /** Why the last exchange failed; null if it did not. */
+    @Nullable
+    String failure() {
+        return failure;
+    }
+
+    /** Whether a request waits for its reply. */
+    boolean isAsked() {
+        return request != null && failure == null;
+    }
+
+    /** Whether a row is the one that may vote about the successor of a state. */
+    static boolean hasVote(TieBreakerRow row, RingState state) {
+        return row.identity().equals(state.attendance().tieBreaker())
+                && row.belongsTo(state)
+                && !row.decided().isAfter(state.epoch());
+    }
+
+    /** Takes PREPARE or ACCEPT, in the place of an earlier request. */
+    void ask(RingMessage asked) {
+        request = asked;
+        poll();
+    }
+
+    /** Tries a hand-over in the next exchange, once. */
+    void handOver(HandOver wanted) {
+        handOver = wanted;
+        poll();
+    }
+
+    /** Begins an exchange if one is due. To be called often. */
+    void poll() {
+        client.expire();
+        RingState state = ring.get();
+        RingEpoch known = state == null ? RingEpoch.NONE : state.epoch();
+        long askedNanos = nowNanos();
+        boolean isDue =
+                request != null || handOver != null || askedNanos - dueNanos >= 0 || !known.equals(exchangedUnder);
+        if (isDue && !client.isBusy() && askedNanos - notBeforeNanos >= 0) {
+            exchangedUnder = known;
+            client.read(stored -> onRead(stored.orElse(null), askedNanos));
+        }
+    }
+
+    private void onRead(@Nullable Row stored, long askedNanos) {
+        TieBreakerRow read;
+        try {
+            read = stored == null ? null : TieBreakerRow.decode(stored.value());
+        } catch (MalformedBytesException e) {
+            onFailure("its row cannot be read: " + e.getMessage() + "; update this member, or delete the row");
+            return;
+        }
+        RingState state = ring.get();
+        observe(read);
+        history.onHeartbeats(read, askedNanos, nowNanos());
+        boolean isIntact = read != null && !history.isRolledBack(read);
+        HandOver wanted = handOver;
+        handOver = null;
+        if (state == null || state.standing(self()) == null) {
+            request = null;
+            finish(isIntact ? read : null, HEARTBEAT_NANOS);
+        } else if (read != null && isIntact && wanted != null && allows(wanted, read, state)) {
+            write(stored, read.handedOver(self(), wanted.lineage()), wanted.won());
+        } else if (read != null && isIntact && read.belongsTo(state)) {
+            update(stored, read.writtenBy(self(), state), state, nowNanos() - askedNanos);
+        } else if (read != null && isIntact && !history.isAbandoned()) {
+            request = null;
+            finish(read, RETRY_NANOS);
+        } else {
+            if (read != null && !isIntact) {
+                LOG.warn("The row of the tie-breaker has lost writes, as after a restore; it is created again");
+            }
+            row = null;
+            request = null;
+            NodeId identity = new NodeId(seams.random().nextLong() | 1);
+            write(stored, TieBreakerRow.created(identity, self(), state), () -> {});
+        }
+    }
+
+    private boolean allows(HandOver wanted, TieBreakerRow read, RingState state) {
+        // The outcome of an earlier attempt may have been unknown.
+        return wanted.from().equals(state.epoch())
+                && (read.isHandedOverBy(self())
+                        || (hasVote(read, state) && wanted.lost().stream().allMatch(history::isSilent)));
+    }
+
+    private void update(@Nullable Row stored, TieBreakerRow next, RingState state, long readNanos) {
+        RingMessage asked = request;
+        boolean isAnswered =
+                asked != null && hasVote(next, state) && asked.epoch().equals(successorOf(state));
+        Paxos.Step step = asked != null && isAnswered ? Paxos.vote(next.vote(), asked) : null;
+        if (step == null) {
+            request = null;
+            write(stored, next, () -> tellLaterState(next, state));
+        } else if (step.reply().kind() == Kind.REFUSED) {
+            // With a slow database, two proposers that tried again at once would keep each other from an accept.
+            request = null;
+            dueNanos = nowNanos();
+            notBeforeNanos = dueNanos
+                    + (long) (BACK_OFF_CALLS * readNanos * (1 + seams.random().nextDouble()));
+            replies.accept(next.identity(), step.reply());
+        } else {
+            write(stored, next.with(step.vote()), () -> {
+                if (asked != null && asked.equals(request)) {
+                    request = null;
+                }
+                replies.accept(next.identity(), step.reply());
+            });
+        }
+    }
+
+    private void tellLaterState(TieBreakerRow written, RingState known) {
+        RingState later = written.state();
+        if (later != null && later.epoch().isAfter(known.epoch())) {
+            replies.accept(written.identity(), RingMessage.told(later));
+        }
+    }
+
+    private void write(@Nullable Row expected, TieBreakerRow next, Runnable then) {
+        client.compareAndSet(expected, next.encode(), isStored -> {
+            if (isStored) {
+                observe(next);
+                finish(next, HEARTBEAT_NANOS);
+                then.run();
+            } else if (++conflicts < CONFLICTS_MAX) {
+                dueNanos = nowNanos();
+            } else {
+                onFailure(CONFLICTS_MAX + " writes in a row have met a changed version");
+            }
+        });
+    }
+
+    private void finish(@Nullable TieBreakerRow latest, long pauseNanos) {
+        if (failure != null) {
+            LOG.info("The tie-breaker answers again");
+        }
+        row = latest;
+        failure = null;
+        conflicts = 0;
+        dueNanos = nowNanos() + pauseNanos;
+    }
+
+    private void onFailure(String reason) {
+        if (failure == null) {
+            LOG.warn("The tie-breaker fails, and is tried again every second: {}", reason);
+        }
+        failure = reason;
+        request = null;
+        conflicts = 0;
+        history.onFailure();
+        dueNanos = nowNanos() + RETRY_NANOS;
+        notBeforeNanos = dueNanos;
+    }
+
+    /** Saves the mark now and then, so that a restarted member also notices a row from a backup. */
+    private void observe(@Nullable TieBreakerRow seen) {
+        RingState state = ring.get();
+        history.onRow(seen, state == null ? null : state.attendance().tieBreaker());
+        RowHistory.Mark mark = history.mark();
+        if (!mark.identity().equals(savedMark.identity()) || mark.writes() - savedMark.writes() >= MARK_SAVED_WRITES) {
+            try {
+                records.save(mark);
+                savedMark = mark;
+            } catch (NodeStoreException e) {
+                LOG.debug("The number of the tie-breaker's writes is saved later", e);
+            }
+        }
+    }
+
+    private static RowHistory.Mark loadMark(MemberRecords records) {
+        try {
+            return records.tieBreakerMark();
+        } catch (NodeStoreException e) {
+            LOG.warn("This member cannot tell whether the tie-breaker was restored while the member was down", e);
+            return RowHistory.Mark.NONE;
+        }
+    }
+
+    private static RingEpoch successorOf(RingState state) {
+        return new RingEpoch(state.epoch().lineage(), state.epoch().number() + 1);
+    }
+
+    private NodeId self() {
+        return seams.self().node();
+    }
+
+    private long nowNanos() {
+        return seams.clock().monotonicNanos();
+    }
+}

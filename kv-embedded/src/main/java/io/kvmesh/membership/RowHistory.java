@@ -1,0 +1,98 @@
+package io.kvmesh.membership;
+
+import io.kvmesh.model.NodeId;
+import java.util.Objects;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * What one member concludes from its successive reads of the tie-breaker's row: whether the row has lost writes, and
+ * which members have stopped writing. A state machine without I/O, confined to the control thread.
+ *
+ * <p>Silence is measured on the reader's monotonic clock, so the clocks of the members and the database do not matter.
+ */
+final class RowHistory {
+    /** Three missed heartbeats. */
+    static final long SILENCE_NANOS = TimeUnit.SECONDS.toNanos(6);
+    /** A slow database also delays the heartbeats of other members, by several calls each. */
+    private static final int SILENCE_READS = 8;
+
+    private final SortedMap<NodeId, Long> changedNanos = new TreeMap<>();
+    private Mark mark;
+    private @Nullable TieBreakerRow previous;
+    private long watchedSinceNanos;
+    /** A member whose heartbeat has not changed since this time is silent. */
+    private long silentBeforeNanos;
+
+    /**
+     * The highest number of writes that this member has seen in a row.
+     *
+     * @param writes {@link Long#MAX_VALUE} once the row was found deleted or replaced: only a backup can bring it back
+     */
+    record Mark(NodeId identity, long writes) {
+        static final Mark NONE = new Mark(new NodeId(0), 0);
+    }
+
+    RowHistory(Mark saved) {
+        mark = saved;
+    }
+
+    Mark mark() {
+        return mark;
+    }
+
+    /**
+     * Takes a row that was read or written.
+     *
+     * @param row null if there is none
+     * @param voting the identity of the row that has a vote in this member's ring; null if none has
+     */
+    void onRow(@Nullable TieBreakerRow row, @Nullable NodeId voting) {
+        if (row != null && row.identity().equals(mark.identity())) {
+            mark = new Mark(row.identity(), Math.max(mark.writes(), row.writes()));
+        } else if (mark.identity().equals(voting)) {
+            mark = new Mark(mark.identity(), Long.MAX_VALUE);
+        } else if (row != null) {
+            mark = new Mark(row.identity(), row.writes());
+        }
+    }
+
+    /** Whether the row is older than one that this member has seen, and so may have forgotten a vote. */
+    boolean isRolledBack(TieBreakerRow row) {
+        return row.identity().equals(mark.identity()) && row.writes() < mark.writes();
+    }
+
+    /** Takes the heartbeats of a row that was read between these two times. */
+    void onHeartbeats(@Nullable TieBreakerRow row, long askedNanos, long answeredNanos) {
+        TieBreakerRow before = previous;
+        previous = row;
+        silentBeforeNanos = askedNanos - SILENCE_NANOS - SILENCE_READS * (answeredNanos - askedNanos);
+        if (row == null || before == null || !before.identity().equals(row.identity())) {
+            watchedSinceNanos = answeredNanos;
+            changedNanos.clear();
+            return;
+        }
+        changedNanos.keySet().retainAll(row.heartbeats().keySet());
+        row.heartbeats().forEach((node, write) -> {
+            if (!Objects.equals(write, before.heartbeats().get(node))) {
+                changedNanos.put(node, answeredNanos);
+            }
+        });
+    }
+
+    /** The database has failed. It may have failed the other members too, so their silence until now proves nothing. */
+    void onFailure() {
+        previous = null;
+    }
+
+    boolean isSilent(NodeId node) {
+        return previous != null && changedNanos.getOrDefault(node, watchedSinceNanos) - silentBeforeNanos <= 0;
+    }
+
+    /** Whether no member writes the row any more. */
+    boolean isAbandoned() {
+        return previous != null && previous.heartbeats().keySet().stream().allMatch(this::isSilent);
+    }
+}

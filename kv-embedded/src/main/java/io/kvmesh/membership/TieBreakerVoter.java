@@ -1,0 +1,197 @@
+package io.kvmesh.membership;
+
+import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.gossip.EndpointState;
+import io.kvmesh.gossip.Roster;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.ring.RingState;
+import io.kvmesh.transport.Hello;
+import java.util.Collection;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.function.BiConsumer;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The tie-breaker's part in the ring: when it gets its vote, when it is asked, and what is wrong with it. Confined to
+ * the control thread. A member without a tie-breaker has one of these too, since its ring may have one.
+ *
+ * <ol>
+ *   <li>Each member gossips the identity of the row that it reads.
+ *   <li>When all members that count tell the same identity, the next state of the ring records it. When none of them
+ *       has a tie-breaker, the next state drops it.
+ *   <li>Beside an even number of voters the recorded row is one more acceptor: see {@link RowAcceptor}. A majority of
+ *       2k + 1 is as large as one of 2k, so the members decide without the row whenever they could before.
+ *   <li>A new ring forms only when it owns the row, so members that cannot reach each other found one ring.
+ * </ol>
+ */
+final class TieBreakerVoter {
+    /** Gossiped by a member that has a tie-breaker, but knows no row of its ring there. */
+    private static final NodeId NO_ROW = new NodeId(0);
+
+    private final MembershipSeams seams;
+    private final Roster roster;
+    private final ViewBuilder views;
+    private final @Nullable RowAcceptor acceptor;
+    private final boolean hasSeeds;
+
+    /** The last two parameters are those of {@link RowAcceptor}. */
+    TieBreakerVoter(
+            MembershipSeams seams,
+            Roster roster,
+            ViewBuilder views,
+            MemberRecords records,
+            Consumer<Runnable> control,
+            BiConsumer<NodeId, RingMessage> replies) {
+        this.seams = seams;
+        this.roster = roster;
+        this.views = views;
+        TieBreakerSetting setting = seams.listener().tieBreaker().orElse(null);
+        this.hasSeeds = setting != null && setting.hasSeeds();
+        this.acceptor = setting == null
+                ? null
+                : new RowAcceptor(seams, setting, records, () -> views.rings().state(), control, replies);
+    }
+
+    /** Begins what is due, and tells the other members and the health how the row stands. To be called often. */
+    void look() {
+        RingState state = views.rings().state();
+        if (acceptor != null) {
+            acceptor.poll();
+            TieBreakerRow row = acceptor.row();
+            NodeId identity = row != null && state != null && row.belongsTo(state) ? row.identity() : NO_ROW;
+            roster.tell(
+                    EndpointState.TIE_BREAKER,
+                    new ByteWriter(Long.BYTES).putLong(identity.value()).toBytes());
+        }
+        seams.listener().onTieBreakerProblem(state == null ? Optional.empty() : problem(state));
+    }
+
+    /** Whether the user relies on a tie-breaker, so that this member must not go on alone without its vote. */
+    boolean isRequired(RingState state) {
+        return acceptor != null || state.attendance().tieBreaker() != null;
+    }
+
+    /** The identity of the row if it votes about the next state and is expected to answer; else null. */
+    @Nullable
+    NodeId voter(RingState state) {
+        TieBreakerRow row = acceptor == null || acceptor.failure() != null ? null : acceptor.row();
+        return row != null && RowAcceptor.hasVote(row, state) && state.voters().size() % 2 == 0 ? row.identity() : null;
+    }
+
+    /**
+     * Tries once to give the row to a new ring that goes on without a majority of this one. That needs a row that has a
+     * vote in this state, and to which the lost members have stopped writing. So only one minority succeeds, and none
+     * while the other members reach the database.
+     *
+     * @param won run on the control thread if the row belongs to the new lineage
+     */
+    void handOver(RingState state, Collection<NodeId> lost, long lineage, Runnable won) {
+        if (acceptor != null) {
+            acceptor.handOver(new RowAcceptor.HandOver(state.epoch(), List.copyOf(lost), lineage, won));
+        }
+    }
+
+    /** Takes a request of the proposer if it is addressed to the row, and returns whether it was. */
+    boolean takes(NodeId to, RingMessage request) {
+        RingState state = views.rings().state();
+        if (acceptor == null || state == null || !to.equals(state.attendance().tieBreaker())) {
+            return false;
+        }
+        acceptor.ask(request);
+        return true;
+    }
+
+    /** Whether the proposer waits for a reply of the row that is likely to come. */
+    boolean isAsked() {
+        return acceptor != null && acceptor.isAsked();
+    }
+
+    /**
+     * Whether a new ring may begin to serve. During an outage of the database it may, unless the row was last seen with
+     * another ring, or the tie-breaker is this member's only way to find one.
+     */
+    boolean allowsForming(RingState forming, boolean hasOtherMembers) {
+        if (acceptor == null) {
+            return true;
+        }
+        TieBreakerRow row = acceptor.row();
+        return row != null ? row.belongsTo(forming) : acceptor.failure() != null && (hasSeeds || hasOtherMembers);
+    }
+
+    /** The state that adds, replaces or drops the tie-breaker; null if none is due. */
+    @Nullable
+    RingState nextProposal(RingState state) {
+        NodeId own = roster.self().tieBreakerRow();
+        boolean isDue = !Objects.equals(own, state.attendance().tieBreaker())
+                && !NO_ROW.equals(own)
+                && (acceptor == null || acceptor.failure() == null)
+                && dissent(state, own).isEmpty();
+        return isDue ? state.attended(state.attendance().withTieBreaker(own)) : null;
+    }
+
+    /** Why a member keeps the ring from recording this identity, or from recording none; empty if no member does. */
+    private Optional<String> dissent(RingState state, @Nullable NodeId identity) {
+        for (NodeId node : state.seats().keySet()) {
+            if (state.attendance().misses(node)) {
+                continue;
+            }
+            EndpointState told = roster.endpoint(node);
+            if (told == null || told.place() == null) {
+                return Optional.of("member " + node + " has not been heard yet");
+            }
+            String member = "member " + node + " at " + told.address();
+            if (identity != null && told.protocol() < Hello.VERSION_WITH_SIBLINGS) {
+                return Optional.of(member + " runs an older release: update KvMesh on that member");
+            }
+            NodeId theirs = told.tieBreakerRow();
+            if (!Objects.equals(theirs, identity) && !state.witnesses().contains(node)) {
+                return Optional.of(member + describe(theirs));
+            }
+        }
+        return Optional.empty();
+    }
+
+    private static String describe(@Nullable NodeId otherRow) {
+        if (otherRow == null) {
+            return " has none: set tieBreaker on all members";
+        }
+        return NO_ROW.equals(otherRow)
+                ? " has not read its row yet"
+                : " reads another row: point all members at the same database";
+    }
+
+    private Optional<String> problem(RingState state) {
+        if (acceptor == null) {
+            return state.attendance().tieBreaker() != null
+                            && state.holders().contains(seams.self().node())
+                    ? Optional.of("the ring has a tie-breaker and this member has none, so it cannot go on after a"
+                            + " crash of one of two: set tieBreaker on all members, or on none")
+                    : Optional.empty();
+        }
+        if (acceptor.failure() != null) {
+            return Optional.of(
+                    "the tie-breaker fails, so one of two members cannot go on alone: " + acceptor.failure());
+        }
+        TieBreakerRow row = acceptor.row();
+        if (state.standing(seams.self().node()) == null) {
+            return Optional.empty();
+        }
+        if (row == null) {
+            return Optional.of("the tie-breaker has not answered yet");
+        }
+        if (!row.belongsTo(state)) {
+            return Optional.of("the row of the tie-breaker is in use by another ring with this cluster name: let the"
+                    + " members of both reach each other, stop that ring, or choose another name");
+        }
+        if (row.decided().isAfter(state.epoch())) {
+            return Optional.of("the tie-breaker knows a later state of the ring than this member: " + row.decided());
+        }
+        return RowAcceptor.hasVote(row, state)
+                ? Optional.empty()
+                : Optional.of("the tie-breaker has no vote yet, since "
+                        + dissent(state, row.identity()).orElse("the ring has not recorded its row"));
+    }
+}

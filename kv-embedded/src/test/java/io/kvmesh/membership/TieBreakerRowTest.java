@@ -1,0 +1,122 @@
+package io.kvmesh.membership;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.kvmesh.codec.MalformedBytesException;
+import io.kvmesh.membership.Paxos.Ballot;
+import io.kvmesh.membership.Paxos.Vote;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.ring.Replication;
+import io.kvmesh.ring.RingMember;
+import io.kvmesh.ring.RingState;
+import io.kvmesh.ring.Token;
+import io.kvmesh.transport.PeerId;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Arrays;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Test;
+
+/** The bytes of the tie-breaker's row, and what a member concludes from its successive values. */
+class TieBreakerRowTest {
+    private static final Path GOLDEN = Path.of("src/test/resources/formats/tie-breaker-v1.txt");
+    private static final NodeId ANN = new NodeId(1);
+    private static final NodeId BOB = new NodeId(2);
+    private static final NodeId IDENTITY = new NodeId(0x0123456789ABCDEFL);
+    private static final RingState PAIR =
+            RingState.forming(0x78, 5, Replication.of(3), member(ANN)).formed(List.of(member(ANN), member(BOB)));
+    private static final RingState WITH_ROW = PAIR.attended(PAIR.attendance().withTieBreaker(IDENTITY));
+    private static final TieBreakerRow ROW =
+            TieBreakerRow.created(IDENTITY, ANN, PAIR).writtenBy(BOB, WITH_ROW);
+
+    private final RowHistory history = new RowHistory(RowHistory.Mark.NONE);
+
+    @Test
+    void theStoredRowIsStillReadAndWritten() throws IOException {
+        RingState next = WITH_ROW.attended(WITH_ROW.attendance());
+        Ballot ballot = new Ballot(4, new PeerId(BOB, 3));
+        byte[] written = ROW.with(new Vote(next.epoch(), ballot, ballot, next)).encode();
+        if (Boolean.getBoolean("kvmesh.golden.write")) {
+            Files.writeString(GOLDEN, HexFormat.of().formatHex(written) + "\n");
+        }
+        byte[] stored = HexFormat.of().parseHex(Files.readString(GOLDEN).strip());
+
+        assertThat(written).isEqualTo(stored);
+        assertThat(TieBreakerRow.decode(stored).encode()).isEqualTo(stored);
+        for (int length = 0; length < stored.length; length++) {
+            byte[] cut = Arrays.copyOf(stored, length);
+            assertThatThrownBy(() -> TieBreakerRow.decode(cut)).isInstanceOf(MalformedBytesException.class);
+        }
+    }
+
+    @Test
+    void theRingRecordsTheRowWithoutMakingItAMember() {
+        RingState read = RingCodec.decodeState(RingCodec.encode(WITH_ROW));
+
+        assertThat(read.attendance().tieBreaker()).isEqualTo(IDENTITY);
+        assertThat(read.seats()).containsOnlyKeys(ANN, BOB);
+    }
+
+    @Test
+    void theRowIsSmallAtRestAndKeepsItsVoteUntilALaterStateIsKnown() {
+        Ballot ballot = new Ballot(4, new PeerId(BOB, 3));
+        RingState next = WITH_ROW.attended(WITH_ROW.attendance());
+        TieBreakerRow row = ROW.with(new Vote(next.epoch(), ballot, Ballot.NONE, null));
+        for (int i = 0; i < TieBreakerRow.STATE_KEPT_WRITES; i++) {
+            row = row.writtenBy(ANN, PAIR);
+        }
+
+        assertThat(row.encode().length).isLessThanOrEqualTo(160);
+        assertThat(row.vote().promised()).isEqualTo(ballot);
+        assertThat(row.decided()).isEqualTo(WITH_ROW.epoch());
+        assertThat(row.writtenBy(ANN, next).vote()).isEqualTo(Vote.NONE);
+    }
+
+    @Test
+    void onlyTheRecordedRowOfTheSameRingVotesAndOnlyAboutItsNextState() {
+        RingState next = WITH_ROW.attended(WITH_ROW.attendance());
+
+        assertThat(RowAcceptor.hasVote(ROW, WITH_ROW)).isTrue();
+        assertThat(RowAcceptor.hasVote(TieBreakerRow.created(BOB, ANN, WITH_ROW), WITH_ROW))
+                .isFalse();
+        assertThat(RowAcceptor.hasVote(ROW.writtenBy(ANN, next), WITH_ROW)).isFalse();
+        assertThat(RowAcceptor.hasVote(ROW.handedOver(ANN, 0x80), WITH_ROW)).isFalse();
+    }
+
+    @Test
+    void aMemberIsSilentAfterSixSecondsWithoutAHeartbeat() {
+        readAt(0, ROW);
+        readAt(5, ROW.writtenBy(ANN, WITH_ROW));
+        assertThat(history.isSilent(BOB)).isFalse();
+
+        readAt(6, ROW.writtenBy(ANN, WITH_ROW));
+        assertThat(history.isSilent(BOB)).isTrue();
+        assertThat(history.isAbandoned()).isFalse();
+
+        readAt(11, ROW.writtenBy(ANN, WITH_ROW));
+        assertThat(history.isAbandoned()).isTrue();
+    }
+
+    @Test
+    void silenceDuringAnOutageOrOnASlowDatabaseProvesNothing() {
+        readAt(0, ROW);
+        history.onFailure();
+        readAt(60, ROW);
+        assertThat(history.isAbandoned()).isFalse();
+
+        history.onHeartbeats(ROW, TimeUnit.SECONDS.toNanos(70), TimeUnit.SECONDS.toNanos(71));
+        assertThat(history.isAbandoned()).isFalse();
+    }
+
+    private void readAt(int seconds, TieBreakerRow row) {
+        history.onHeartbeats(row, TimeUnit.SECONDS.toNanos(seconds), TimeUnit.SECONDS.toNanos(seconds));
+    }
+
+    private static RingMember member(NodeId node) {
+        return RingMember.of(node, List.of(new Token(node.value(), 0)));
+    }
+}
