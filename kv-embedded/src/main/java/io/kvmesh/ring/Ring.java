@@ -36,6 +36,9 @@ public final class Ring {
     private final boolean inOneDataCenter;
     private final boolean narrowed;
 
+    /** With the replicas that do not count. */
+    private final List<List<NodeId>> holdersByPartition;
+
     private Ring(Partitioner partitioner, Replication replication, SortedMap<NodeId, RingMember> members) {
         this.partitioner = partitioner;
         this.replication = replication;
@@ -45,6 +48,7 @@ public final class Ring {
         this.replicasByPartition = place(partitioner, replication, List.copyOf(members.values()));
         this.ownedPartitions = countFirst(replicasByPartition);
         this.narrowed = false;
+        this.holdersByPartition = replicasByPartition;
     }
 
     private Ring(Ring whole, IntFunction<List<NodeId>> replicas) {
@@ -56,6 +60,7 @@ public final class Ring {
                 IntStream.range(0, whole.partitions()).mapToObj(replicas).toList();
         this.ownedPartitions = countFirst(replicasByPartition);
         this.narrowed = true;
+        this.holdersByPartition = whole.holdersByPartition;
     }
 
     /**
@@ -94,6 +99,11 @@ public final class Ring {
     public Ring withOnly(NodeId node, Ring rest) {
         return new Ring(
                 this, partition -> replicasOf(partition).contains(node) ? List.of(node) : rest.replicasOf(partition));
+    }
+
+    /** The replicas of a partition, and those that are left out since they do not count. */
+    List<NodeId> holdersOf(int partition) {
+        return holdersByPartition.get(partition);
     }
 
     /** Whether replicas are left out, since they do not count. */

@@ -105,6 +105,12 @@ public final class RingChange {
                     before.members().size());
         }
         List<NodeId> old = counted.old();
+        if (left(old).isEmpty()) {
+            // All replicas that counted are lost. Those that are away have what was written before they went.
+            List<NodeId> away = new ArrayList<>(left(before.holdersOf(partition)));
+            away.remove(gainer);
+            return away.stream().allMatch(isAvailable) ? away : null;
+        }
         NodeId displaced = displacedBy(old, counted.next(), gainer);
         if (displaced != null && isAvailable.test(displaced)) {
             return List.of(displaced);
