@@ -111,7 +111,14 @@ public abstract class KvSettings<B extends KvSettings<B>> {
         return set(Settings.EPHEMERAL, true);
     }
 
-    /** Makes this member a client of the ring: it calls and watches, but stores no keys and has no vote. */
+    /**
+     * Makes this member a client of the ring, as for autoscaled instances beside stable ones. It calls and watches, but
+     * stores no keys, keeps no hints, has no vote, and does not count for {@link #expectMembers}. It may vanish at any
+     * time: the others stay healthy, and forget it within seconds.
+     *
+     * <p>It is always {@link #temporary}, and cannot have a {@link #readLease}. It founds no ring, so {@code open}
+     * waits for one, and throws {@link UnavailableException} if a member runs a release before wire protocol 6.
+     */
     public B dataless() {
         return set(Settings.DATALESS, true);
     }

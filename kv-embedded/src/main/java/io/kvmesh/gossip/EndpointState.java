@@ -158,6 +158,11 @@ public final class EndpointState {
         return place;
     }
 
+    /** Whether the member has told that it is dataless. Its properties then never change. */
+    public boolean isDataless() {
+        return place != null && place.dataless();
+    }
+
     /** What keeps the member from doing its part, in its own words; empty if nothing does. */
     public String trouble() {
         Field field = fields.get(TROUBLE);
@@ -369,6 +374,7 @@ public final class EndpointState {
      * @param stopping whether it is being closed
      * @param apart whether it may have acknowledged writes that no quorum of the agreed ring has
      * @param alone whether it serves by itself although the ring has not agreed to that
+     * @param decided whether an operator has told it to be alone
      * @param startedAway whether the state of the ring that it had stored before this run lists it as away
      * @param cutOff whether there is a member of the ring that it does not reach directly
      * @param epoch the state of the ring that {@code owed} is about
@@ -379,12 +385,13 @@ public final class EndpointState {
             boolean stopping,
             boolean apart,
             boolean alone,
+            boolean decided,
             boolean startedAway,
             boolean cutOff,
             RingEpoch epoch,
             List<NodeId> owed) {
         public static final AttendanceNote NONE =
-                new AttendanceNote(false, false, false, false, false, false, RingEpoch.NONE, List.of());
+                new AttendanceNote(false, false, false, false, false, false, false, RingEpoch.NONE, List.of());
 
         private static final int READY = 1;
         private static final int STOPPING = 2;
@@ -392,6 +399,7 @@ public final class EndpointState {
         private static final int ALONE = 8;
         private static final int STARTED_AWAY = 16;
         private static final int CUT_OFF = 32;
+        private static final int DECIDED = 64;
 
         public byte[] encode() {
             ByteWriter writer = new ByteWriter(32)
@@ -399,6 +407,7 @@ public final class EndpointState {
                             | (stopping ? STOPPING : 0)
                             | (apart ? APART : 0)
                             | (alone ? ALONE : 0)
+                            | (decided ? DECIDED : 0)
                             | (startedAway ? STARTED_AWAY : 0)
                             | (cutOff ? CUT_OFF : 0));
             writer.putLong(epoch.lineage()).putLong(epoch.number());
@@ -421,6 +430,7 @@ public final class EndpointState {
                     (flags & STOPPING) != 0,
                     (flags & APART) != 0,
                     (flags & ALONE) != 0,
+                    (flags & DECIDED) != 0,
                     (flags & STARTED_AWAY) != 0,
                     (flags & CUT_OFF) != 0,
                     epoch,

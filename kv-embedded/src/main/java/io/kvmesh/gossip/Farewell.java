@@ -57,6 +57,11 @@ public final class Farewell {
         repeat();
     }
 
+    /** Says goodbye to a member whose answer is not waited for, since it may have vanished. */
+    public void tell(NodeId node) {
+        say(Probe.Kind.GOODBYE, node, seams.self());
+    }
+
     /** Another member met this one a moment ago, and holds it for alive. */
     public void onSession(NodeId node) {
         if (!over && unanswered.add(node)) {

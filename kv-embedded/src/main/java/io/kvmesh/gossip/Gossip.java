@@ -70,8 +70,8 @@ public final class Gossip {
             Listener listener) {
         this.seams = seams;
         this.listener = listener;
-        EndpointState self = EndpointState.started(
-                        seams.self(), ownAddress, EndpointStatus.JOINING, place, RingNote.NONE)
+        EndpointStatus status = place.dataless() ? EndpointStatus.LEFT : EndpointStatus.JOINING;
+        EndpointState self = EndpointState.started(seams.self(), ownAddress, status, place, RingNote.NONE)
                 .withProtocol(Hello.VERSION);
         this.roster = new Roster(seams, self, listener);
         this.told = roster.table().self();

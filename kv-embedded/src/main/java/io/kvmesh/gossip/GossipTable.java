@@ -95,9 +95,12 @@ final class GossipTable {
         return self.heartbeat();
     }
 
-    /** Sets a property of this member, which all others will learn. */
+    /**
+     * Sets a property of this member, which all others will learn. A dataless member tells nothing, so that no other
+     * member waits for it, reports its trouble, or learns a ring from it.
+     */
     void tell(int code, byte[] bytes) {
-        if (self.has(code, bytes)) {
+        if (self.isDataless() || self.has(code, bytes)) {
             return;
         }
         self = self.with(code, bytes);
@@ -248,9 +251,17 @@ final class GossipTable {
         long generation = theirs == null ? -1 : theirs.peer().generation();
         if (theirs == null || generation < mine.peer().generation()) {
             builder.add(mine.deltaSince(0));
-        } else if (generation == mine.peer().generation() && theirs.version() < mine.version()) {
+        } else if (generation == mine.peer().generation() && theirs.version() < mine.version() && relays(mine)) {
             builder.add(mine.deltaSince(theirs.version()));
         }
+    }
+
+    /**
+     * A dataless member introduces members to each other, but passes on no heartbeats. They would hide a network
+     * partition from two members that cannot serve through it, and so prevent their failover.
+     */
+    private boolean relays(EndpointState state) {
+        return !self.isDataless() || state.peer().equals(self.peer());
     }
 
     private static DigestEntry entryOf(EndpointState state) {

@@ -43,7 +43,8 @@ final class Gossiper {
     void round() {
         roster.table().beat();
         List<NodeId> reachable = roster.others(MemberState.ALIVE);
-        reachable.removeIf(node -> !seams.messenger().hasSession(node));
+        // Dataless members may be the great majority. They begin their own exchanges, and pass on no heartbeats.
+        reachable.removeIf(node -> !seams.messenger().hasSession(node) || roster.isDataless(node));
         if (reachable.isEmpty()) {
             return;
         }
@@ -70,6 +71,11 @@ final class Gossiper {
         reachable.removeIf(node -> !seams.messenger().hasSession(node));
         Delta own = new Delta(List.of(roster.table().self().deltaSince(0)), List.of());
         byte[] payload = GossipCodec.encode(own);
+        // Dataless members follow a member into solo mode and out of it by these properties.
+        reachable.stream()
+                .filter(roster::isDataless)
+                .forEach(node -> seams.messenger().sendOneWay(node, Verb.GOSSIP_DELTA_BACK, payload));
+        reachable.removeIf(roster::isDataless);
 
         List<NodeId> voters = state == null ? reachable : state.voters();
         NodeId first = voters.stream().filter(reachable::contains).findFirst().orElse(null);

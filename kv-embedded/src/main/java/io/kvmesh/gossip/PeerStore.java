@@ -19,7 +19,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Saves what this member must remember of others: generations and addresses, never heartbeats, and who departed.
- * Confined to the control lane. What changes before there is a store, or fails to be saved, is saved later.
+ * Dataless members are not saved. Confined to the control lane. What changes before there is a store, or fails to be
+ * saved, is saved later.
  */
 final class PeerStore {
     private static final Logger LOG = LoggerFactory.getLogger(Gossip.class);
@@ -87,7 +88,7 @@ final class PeerStore {
 
     private void save(NodeStore target, NodeId node) {
         EndpointState state = table.state(node);
-        if (state == null) {
+        if (state == null || state.isDataless()) {
             if (saved.containsKey(node)) {
                 target.removePeer(node);
                 saved.remove(node);

@@ -15,20 +15,31 @@ import org.jspecify.annotations.Nullable;
  * @param weight how much it is to hold, compared with others
  * @param vnodes how many tokens it wants
  * @param replaces the member whose tokens it is to have; null if it is to have new ones
+ * @param ephemeral whether its directory is lost with its process
+ * @param dataless whether it only calls and watches, and never asks for tokens
  */
 public record Place(
         String dataCenter,
         String rack,
         double weight,
         int vnodes,
-        @Nullable NodeId replaces) {
+        @Nullable NodeId replaces,
+        boolean ephemeral,
+        boolean dataless) {
     private static final int NAME_CHARACTERS_MAX = 128;
+    private static final int EPHEMERAL = 1;
+    private static final int DATALESS = 2;
 
     public Place {
         if (vnodes < 1 || vnodes > EndpointState.TOKENS_MAX) {
             throw new IllegalArgumentException(
                     "vnodes " + vnodes + " must be between 1 and " + EndpointState.TOKENS_MAX);
         }
+    }
+
+    /** The place of a member that keeps its directory. */
+    public Place(String dataCenter, String rack, double weight, int vnodes, @Nullable NodeId replaces) {
+        this(dataCenter, rack, weight, vnodes, replaces, false, false);
     }
 
     /** The usual place, with so many tokens. */
@@ -46,7 +57,9 @@ public record Place(
                 config.rack(),
                 config.weight(),
                 vnodes,
-                config.replaces().map(NodeId::parse).orElse(null));
+                config.replaces().map(NodeId::parse).orElse(null),
+                config.ephemeral(),
+                config.dataless());
     }
 
     /** This place taken by a member, without tokens. */
@@ -56,14 +69,16 @@ public record Place(
 
     byte[] encode() {
         NodeId replaced = replaces;
-        return new ByteWriter(64)
+        ByteWriter writer = new ByteWriter(64)
                 .putString(dataCenter)
                 .putString(rack)
                 .putLong(Double.doubleToLongBits(weight))
                 .putShort(vnodes)
                 .putByte(replaced == null ? 0 : 1)
-                .putLong(replaced == null ? 0 : replaced.value())
-                .toBytes();
+                .putLong(replaced == null ? 0 : replaced.value());
+        // Releases of wire protocol 5 skip this byte.
+        int flags = (ephemeral ? EPHEMERAL : 0) | (dataless ? DATALESS : 0);
+        return (flags == 0 ? writer : writer.putByte(flags)).toBytes();
     }
 
     /** @throws MalformedBytesException if that is no place */
@@ -75,10 +90,18 @@ public record Place(
         int vnodes = reader.readUnsignedShort();
         boolean replacing = reader.readUnsignedByte() == 1;
         NodeId replaced = new NodeId(reader.readLong());
+        int flags = reader.remaining() > 0 ? reader.readUnsignedByte() : 0;
         if (!(weight >= 0) || Double.isInfinite(weight) || vnodes < 1 || vnodes > EndpointState.TOKENS_MAX) {
             throw new MalformedBytesException("a place of weight " + weight + " with " + vnodes + " tokens");
         }
-        return new Place(dataCenter, rack, weight, vnodes, replacing ? replaced : null);
+        return new Place(
+                dataCenter,
+                rack,
+                weight,
+                vnodes,
+                replacing ? replaced : null,
+                (flags & EPHEMERAL) != 0,
+                (flags & DATALESS) != 0);
     }
 
     private static String name(ByteReader reader) {

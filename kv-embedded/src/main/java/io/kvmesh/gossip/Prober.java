@@ -35,7 +35,7 @@ final class Prober {
     void probeThroughOthers(NodeId node) {
         EndpointState state = roster.table().state(node);
         List<NodeId> helpers = roster.others(MemberState.ALIVE);
-        helpers.remove(node);
+        helpers.removeIf(helper -> helper.equals(node) || roster.isDataless(helper));
         for (int asked = 0; state != null && asked < HELPERS_MAX && !helpers.isEmpty(); asked++) {
             NodeId helper = helpers.remove(seams.random().nextInt(helpers.size()));
             send(helper, new Probe(Probe.Kind.PING_REQUEST, self().node(), state.peer(), 0));
@@ -50,7 +50,10 @@ final class Prober {
         }
         Probe suspicion = new Probe(Probe.Kind.SUSPICION, self().node(), state.peer(), roster.heardVersion(suspect));
         send(suspect, suspicion);
-        roster.others(MemberState.ALIVE).forEach(node -> send(node, suspicion));
+        // The network of a dataless member must not make the ring avoid one of its members.
+        if (!roster.self().isDataless()) {
+            roster.others(MemberState.ALIVE).forEach(node -> send(node, suspicion));
+        }
     }
 
     void onProbe(PeerId from, Probe probe) {

@@ -28,6 +28,7 @@ public final class Roster {
     private final GossipTable table;
     private final FailureDetector detector;
     private final Departures departures;
+    private final VanishedPeers vanished = new VanishedPeers();
     private final ListeningClock listening;
     private boolean fullWasReported;
     /** Whether it was found in this round that nobody can be forgotten to make room. */
@@ -56,6 +57,11 @@ public final class Roster {
     /** What a member has told of itself; null if it is not known. */
     public @Nullable EndpointState endpoint(NodeId node) {
         return table.state(node);
+    }
+
+    public boolean isDataless(NodeId node) {
+        EndpointState state = table.state(node);
+        return state != null && state.isDataless();
     }
 
     /** Of all members, this one included, ordered by identity. */
@@ -244,6 +250,7 @@ public final class Roster {
     /** Forgets those who are departed for long. To be called once per round. */
     void forgetDeparted() {
         noRoom = false;
+        vanished.round(this, listener::mayHaveSeat).forEach(this::forget);
         lookForDepartures();
         departures.due(this::isDeparted, wallMicros()).forEach(this::forget);
         departures.prune(this::isKnown, wallMicros());
@@ -275,7 +282,9 @@ public final class Roster {
 
     /** Whether a run was forgotten: what others tell of it is old. The member itself is listened to. */
     boolean wasForgotten(PeerId peer) {
-        return departures.includes(peer) && !isKnown(peer.node()) && !listener.mayHaveSeat(peer.node());
+        return !isKnown(peer.node())
+                && (vanished.includes(peer.node())
+                        || (departures.includes(peer) && !listener.mayHaveSeat(peer.node())));
     }
 
     private void lookForDepartures() {
@@ -360,7 +369,12 @@ public final class Roster {
                         node,
                         address,
                         hasCrashed(node) ? ", since its process no longer listens there" : "");
-            case DEAD -> LOG.info("Member {} at {} is dead; it keeps its place in the ring", node, address);
+            case DEAD ->
+                LOG.info(
+                        "Member {} at {} is dead{}",
+                        node,
+                        address,
+                        isDataless(node) ? "" : "; it keeps its place in the ring");
         }
     }
 

@@ -88,6 +88,9 @@ public final class Seeds {
         if (seams.expectedMembers() > 0) {
             return seams.expectedMembers();
         }
+        if (roster.self().isDataless()) {
+            return 1;
+        }
         boolean isOnlyOne = namesNoOther(named)
                 && sources.stream()
                         .allMatch(source -> source.origin() != Origin.SUPPLIER || namesNoOther(source.addresses()));
@@ -96,7 +99,16 @@ public final class Seeds {
 
     /** A source that has not answered may name another member yet. */
     private boolean namesNoOther(@Nullable List<PeerAddress> seeds) {
-        return seeds != null && seeds.stream().allMatch(this::isSelf);
+        return seeds != null && seeds.stream().allMatch(seed -> isSelf(seed) || hasOnlyDataless(seed));
+    }
+
+    /** A name may stand for further members, and a dataless member tells of all that it knows. */
+    private boolean hasOnlyDataless(PeerAddress seed) {
+        NodeId answered = found.get(seed);
+        return answered != null
+                && roster.isDataless(answered)
+                && roster.endpoints().stream()
+                        .allMatch(state -> state.isDataless() || state.peer().equals(seams.self()));
     }
 
     boolean include(NodeId node) {
@@ -123,7 +135,7 @@ public final class Seeds {
 
     private boolean isAlive(PeerAddress seed) {
         NodeId answered = found.get(seed);
-        return (answered != null && roster.state(answered) == MemberState.ALIVE)
+        return (answered != null && roster.state(answered) == MemberState.ALIVE && !roster.isDataless(answered))
                 || roster.table().states().stream()
                         .anyMatch(state -> seed.equals(state.address())
                                 && roster.state(state.peer().node()) == MemberState.ALIVE);

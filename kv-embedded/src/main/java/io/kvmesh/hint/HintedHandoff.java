@@ -53,7 +53,8 @@ import org.slf4j.LoggerFactory;
  * <p>The store is opened in the background, and again after a while if it cannot be. Hints that come before wait.
  *
  * <p>A member that has left the ring may be thrown away. So it takes no hints of others, stands in for nobody, and
- * hands what it keeps on to its <em>heirs</em>, which are members of the ring.
+ * hands what it keeps on to its <em>heirs</em>, which are members of the ring. A dataless member may vanish at any
+ * time, so it opens no store at all: its hints go to heirs at once, and those that no heir takes count as refused.
  */
 public final class HintedHandoff {
     /** If all of so many members behind the replicas are down, whoever wants a hint kept keeps it. */
@@ -145,7 +146,7 @@ public final class HintedHandoff {
      * @param settler is asked for what a target must not take as it is
      */
     public void start(Settler settler) {
-        if (isOn()) {
+        if (isOn() && !isDataless()) {
             scheduler
                     .job(Lane.HINT, "opening the hint store", OPEN_AGAIN_NANOS, () -> open(settler))
                     .runSoon();
@@ -205,10 +206,14 @@ public final class HintedHandoff {
         leaving = true;
     }
 
-    /** Whether this member was told to leave, and has no seat in the ring any more. */
+    boolean isDataless() {
+        return view.get().isDataless(self);
+    }
+
+    /** Whether this member is dataless, or was told to leave and is out of the ring. */
     boolean hasLeft() {
         RingState ring = leaving ? view.get().ringState() : null;
-        return ring != null && ring.standing(self) == null;
+        return isDataless() || (ring != null && ring.standing(self) == null);
     }
 
     /**
@@ -226,7 +231,7 @@ public final class HintedHandoff {
 
     /** What a member that has left is still to hand on, for people; empty if nothing, or if it has not left. */
     public Optional<String> handingOn() {
-        if (!isOn() || !hasLeft() || problem != null) {
+        if (!isOn() || !hasLeft() || isDataless() || problem != null) {
             return Optional.empty();
         }
         // The queue is asked first: a hint leaves it when the book has it.
@@ -341,6 +346,9 @@ public final class HintedHandoff {
     void keep(NodeId target, MapDescriptor map, Key key, Cell cell, boolean decided, HintListener listener) {
         if (!isOn()) {
             listener.onNotKept("this member keeps no hints");
+        } else if (isDataless()) {
+            counters.refused.increment();
+            listener.onNotKept("a dataless member keeps no hints");
         } else if (target.equals(self)) {
             listener.onNotKept("a member keeps no hints for itself");
         } else if (map.hasSiblings()) {

@@ -33,7 +33,7 @@ import org.slf4j.LoggerFactory;
  *       caller may still be told that nothing was written; and a stamp from far in the future, which nobody accepted
  *       yet, would do its harm when the hint is replayed.
  *   <li>Then the next member on the ring behind the replicas is asked to keep a hint for each of them. If it does not,
- *       this member keeps it.
+ *       this member keeps it. A dataless member asks one member of the ring after the other instead.
  *   <li>Where others may stand in for replicas, and the replicas alone are too few, hints are made without waiting.
  *       Those that may stand in are asked in turn, and look at the stamp. The write is told of each replica whether
  *       somebody stands in for it. What nobody takes this member keeps once the write is stored anywhere.
@@ -226,6 +226,10 @@ public final class MissedWrite {
         private void findHolder() {
             if (!through.isDue(replica)) {
                 tellNone(replica, null, "it has been away for longer than hints are kept");
+            } else if (standIns.isEmpty() && through.isDataless()) {
+                holders = through.heirsFor(through.view(), key.partition(), replica)
+                        .iterator();
+                askNext(null, "no member of the ring can keep it");
             } else if (standIns.isEmpty()) {
                 List<NodeId> behind = through.hasLeft()
                         ? through.heirsFor(through.view(), key.partition(), replica)
@@ -271,7 +275,7 @@ public final class MissedWrite {
             synchronized (MissedWrite.this) {
                 boolean isFree = !busy.contains(holder);
                 busy.add(holder);
-                return isFree || standIns.isForSeveral();
+                return isFree || standIns.isEmpty() || standIns.isForSeveral();
             }
         }
 

@@ -11,10 +11,10 @@ import org.jspecify.annotations.Nullable;
 /**
  * The members that may keep a write for replicas that cannot be reached, so that it counts for the level. Immutable.
  *
- * <p>They are those next on the ring behind the replicas that are alive, and at last this member, if it is no replica.
- * Each stands in for one replica only, since a level promises that so many disks have the write; but where one is
- * enough, at {@link ConsistencyLevel#ANY}, it may keep it for several. Where a level is about data centres, a replica's
- * stand-in is in the same one.
+ * <p>They are those next on the ring behind the replicas that are alive, and at last this member, if it is neither a
+ * replica nor dataless. Each stands in for one replica only, since a level promises that so many disks have the write;
+ * but where one is enough, at {@link ConsistencyLevel#ANY}, it may keep it for several. Where a level is about data
+ * centres, a replica's stand-in is in the same one.
  */
 public final class StandIns {
     /** For writes for which only replicas count. */
@@ -44,7 +44,7 @@ public final class StandIns {
     static StandIns of(
             List<NodeId> holders, List<NodeId> givenUp, ClusterView view, int partition, ConsistencyLevel level) {
         List<NodeId> members = new ArrayList<>(holders);
-        if (!members.contains(view.self()) && !view.holds(partition)) {
+        if (!members.contains(view.self()) && !view.holds(partition) && !view.isDataless(view.self())) {
             members.add(view.self());
         }
         boolean inPlace = view.ring().replication().isPerDataCenter()

@@ -36,6 +36,7 @@ public final class ClusterView {
     private final @Nullable String dataCenter;
     private final SortedMap<NodeId, Member> members;
     private final Solitude solitude;
+    private final NodeId survivor;
     private final String absence;
     private final Ring counting;
 
@@ -78,23 +79,35 @@ public final class ClusterView {
         this.dataCenter = dataCenter;
         this.members = Collections.unmodifiableSortedMap(new TreeMap<>(members));
         this.solitude = Solitude.NONE;
+        this.survivor = self;
         this.absence = "";
         this.counting = rings.counting();
     }
 
-    private ClusterView(ClusterView view, Solitude solitude, String absence) {
+    private ClusterView(ClusterView view, Solitude solitude, NodeId survivor, String absence) {
         this.self = view.self;
         this.rings = view.rings;
         this.merging = view.merging;
         this.dataCenter = view.dataCenter;
         this.members = view.members;
         this.solitude = solitude;
+        this.survivor = survivor;
         this.absence = absence;
-        this.counting = solitude.isAlone() ? rings.ring().withOnly(self, rings.counting()) : rings.counting();
+        this.counting = solitude.isAlone() ? rings.ring().withOnly(survivor, rings.counting()) : rings.counting();
     }
 
     ClusterView with(Solitude newSolitude, String newAbsence) {
-        return new ClusterView(this, newSolitude, newAbsence);
+        return new ClusterView(this, newSolitude, self, newAbsence);
+    }
+
+    /** The view of a dataless member that uses the quorums of a member in solo mode. */
+    ClusterView following(RingFollower.Survivor other) {
+        return new ClusterView(this, new Solitude(other.kind(), epoch(), 0), other.node(), absence);
+    }
+
+    /** The member that serves while {@link #solitude()} is alone: this one, unless this one is dataless. */
+    public NodeId survivor() {
+        return survivor;
     }
 
     /** The view of atomic maps: in it this member is not alone on a mere assumption. */
@@ -284,6 +297,11 @@ public final class ClusterView {
         return members.get(node);
     }
 
+    public boolean isDataless(NodeId node) {
+        Member member = members.get(node);
+        return member != null && member.dataless();
+    }
+
     /** How many members are alive and have their place in the ring, this one included. */
     public int servingCount() {
         int serving = 0;
@@ -369,9 +387,10 @@ public final class ClusterView {
             MemberState state,
             long stateSinceMicros,
             String trouble,
-            int protocol) {
+            int protocol,
+            boolean dataless) {
         public Member(NodeId node, long generation, PeerAddress address, MemberState state, long stateSinceMicros) {
-            this(node, generation, address, state, stateSinceMicros, "", Hello.VERSION);
+            this(node, generation, address, state, stateSinceMicros, "", Hello.VERSION, false);
         }
     }
 

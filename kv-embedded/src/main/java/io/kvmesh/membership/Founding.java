@@ -83,7 +83,7 @@ final class Founding {
             }
             return;
         }
-        if (store.state() != null || ringOfAnother() != null) {
+        if (store.state() != null || roster.self().isDataless() || ringOfAnother() != null) {
             return;
         }
         int others = 0;

@@ -302,7 +302,13 @@ public final class Membership implements PeerSessions.Listener {
                 Farewell begun = new Farewell(seams.ofGossip(), then);
                 farewell = begun;
                 SortedMap<NodeId, MemberState> states = new TreeMap<>();
-                view.members().forEach((node, member) -> states.put(node, member.state()));
+                view.members().forEach((node, member) -> {
+                    if (!member.dataless()) {
+                        states.put(node, member.state());
+                    } else if (seams.messenger().hasSession(node)) {
+                        begun.tell(node);
+                    }
+                });
                 begun.begin(states);
             });
         }

@@ -34,6 +34,7 @@ final class RingAgreement {
     private final Founding founding;
     private final Merging merging;
     private final RollCall rollCall;
+    private final RingFollower follower;
     private final TieBreakerVoter tieBreaker;
     private RingEpoch asked = RingEpoch.NONE;
     /** What others were found to act by in this round; each refused request says it again. */
@@ -64,6 +65,7 @@ final class RingAgreement {
         tieBreaker = new TieBreakerVoter(seams, roster, views, records, control, this::onMessage);
         rollCall = new RollCall(seams, roster, views, records, tieBreaker);
         planner = new RingPlanner(seams, roster, views, seeds, store, proposer, merging, rollCall, tieBreaker);
+        follower = new RingFollower(seams, roster, views, store, this::ask);
         founding = new Founding(seams, roster, store, seeds);
     }
 
@@ -89,6 +91,7 @@ final class RingAgreement {
         differences.clear();
         merging.round();
         founding.round();
+        follower.round();
         onNews();
     }
 
@@ -100,6 +103,7 @@ final class RingAgreement {
             proposer.abandon();
         }
         founding.look();
+        follower.look();
         tieBreaker.look();
         callTheRoll();
     }
@@ -115,6 +119,7 @@ final class RingAgreement {
     /** Time has passed, in which members may have gone missing. */
     void tick() {
         tieBreaker.look();
+        follower.look();
         if (rollCall.isStopping()) {
             proposer.hurry();
         }
@@ -158,6 +163,7 @@ final class RingAgreement {
             proposer.abandon();
         }
         merging.onState(told);
+        follower.onState(told);
     }
 
     private void onAsk(NodeId from, RingEpoch known) {

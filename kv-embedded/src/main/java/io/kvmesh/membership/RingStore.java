@@ -136,6 +136,11 @@ final class RingStore {
                 && take(known, older, views.rings().then(older), true);
     }
 
+    /** Takes a dataless member to another ring, see {@link RingFollower}. Returns false if that cannot be stored. */
+    boolean follow(RingState other) {
+        return take(state(), other, views.rings().then(other), false);
+    }
+
     private boolean take(@Nullable RingState known, RingState next, RingViews rings, boolean moves) {
         try {
             if (moves && !views.isMerging()) {

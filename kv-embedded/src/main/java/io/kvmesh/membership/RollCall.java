@@ -145,6 +145,7 @@ final class RollCall {
                 mayStop != null,
                 views.solitude().isApart(),
                 views.solitude().isAlone(),
+                views.solitude().kind() == Solitude.Kind.DECIDED,
                 Boolean.TRUE.equals(startedAway),
                 state != null && !state.seats().keySet().stream().allMatch(this::isReached),
                 owed == null ? RingEpoch.NONE : owed.epoch(),

@@ -11,8 +11,11 @@ import java.util.Optional;
  * @param hasSeeds whether the member can find other members without the tie-breaker
  */
 public record TieBreakerSetting(TieBreaker store, String cluster, boolean hasSeeds) {
+    /** Empty for a dataless member, which has no vote and uses its tie-breaker only to find the others. */
     public static Optional<TieBreakerSetting> of(KvConfig config) {
         boolean hasSeeds = !config.seeds().isEmpty() || !config.seedSuppliers().isEmpty();
-        return config.tieBreaker().map(store -> new TieBreakerSetting(store, config.cluster(), hasSeeds));
+        return config.tieBreaker()
+                .filter(store -> !config.dataless())
+                .map(store -> new TieBreakerSetting(store, config.cluster(), hasSeeds));
     }
 }

@@ -10,6 +10,7 @@ import io.kvmesh.model.NodeId;
 import io.kvmesh.ring.RingState;
 import io.kvmesh.transport.PeerAddress;
 import io.kvmesh.transport.PeerId;
+import java.util.Objects;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.TreeMap;
@@ -30,6 +31,7 @@ final class ViewBuilder implements Gossip.Listener {
     private boolean merging;
     private Solitude solitude = Solitude.NONE;
     private String absence = "";
+    private RingFollower.@Nullable Survivor followed;
 
     ViewBuilder(MembershipSeams seams, MemberProtocols protocols) {
         this.seams = seams;
@@ -53,6 +55,7 @@ final class ViewBuilder implements Gossip.Listener {
             toShow.addAll(changed.state().seats().keySet());
         }
         rings = changed;
+        followed = null;
     }
 
     /** Whether this member may have something that it brought from another ring and that this one has not. */
@@ -72,6 +75,12 @@ final class ViewBuilder implements Gossip.Listener {
     void solitude(Solitude changed) {
         viewIsStale = true;
         solitude = changed;
+    }
+
+    /** See {@link RingFollower}. */
+    void follow(RingFollower.@Nullable Survivor survivor) {
+        viewIsStale |= !Objects.equals(followed, survivor);
+        followed = survivor;
     }
 
     /** See {@link ClusterView#absence()}. Returns whether that is news. */
@@ -115,7 +124,7 @@ final class ViewBuilder implements Gossip.Listener {
                 new ClusterView(seams.self().node(), rings, merging, dataCenter, shown).with(solitude(), absence);
         toShow.clear();
         viewIsStale = false;
-        return changed;
+        return followed == null ? changed : changed.following(followed);
     }
 
     @Override
@@ -132,14 +141,22 @@ final class ViewBuilder implements Gossip.Listener {
             // Nobody told of those who were dead before this member came.
             return ring != null && ring.seats().containsKey(node)
                     ? new ClusterView.Member(
-                            node, 0, ClusterView.NOWHERE, MemberState.DEAD, startedMicros, "", protocols.of(node))
+                            node,
+                            0,
+                            ClusterView.NOWHERE,
+                            MemberState.DEAD,
+                            startedMicros,
+                            "",
+                            protocols.of(node),
+                            false)
                     : null;
         }
         OptionalLong sinceMicros = roster.stateSinceMicros(node);
         long generation = state.peer().generation();
         int protocol = protocolOf(state);
         return sinceMicros.isEmpty()
-                ? new ClusterView.Member(node, generation, address, MemberState.ALIVE, startedMicros, "", protocol)
+                ? new ClusterView.Member(
+                        node, generation, address, MemberState.ALIVE, startedMicros, "", protocol, state.isDataless())
                 : new ClusterView.Member(
                         node,
                         generation,
@@ -147,12 +164,14 @@ final class ViewBuilder implements Gossip.Listener {
                         roster.state(node),
                         sinceMicros.getAsLong(),
                         state.trouble(),
-                        protocol);
+                        protocol,
+                        state.isDataless());
     }
 
     private int protocolOf(EndpointState state) {
         NodeId node = state.peer().node();
-        if (node.equals(seams.self().node())) {
+        if (node.equals(seams.self().node()) || state.isDataless()) {
+            protocols.forget(node);
             return state.protocol();
         }
         // A session is agreed before the first gossip of a member arrives.

@@ -4,6 +4,7 @@ import io.kvmesh.api.JoinRejectedException;
 import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.MemberState;
 import io.kvmesh.api.StoreException;
+import io.kvmesh.coordinator.Availability;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.membership.Membership;
 import io.kvmesh.model.NodeId;
@@ -104,7 +105,7 @@ final class Admission implements PeerSessions.Listener {
     private Stream<ClusterView.Member> unanswering(ClusterView view) {
         long nowNanos = environment.clock().monotonicNanos();
         return view.members().values().stream()
-                .filter(member -> member.state() == MemberState.ALIVE)
+                .filter(member -> member.state() == MemberState.ALIVE && !member.dataless())
                 .filter(member -> silentPeers.contains(member.node())
                         || nowNanos - sessionlessSinceNanos.getOrDefault(member.node(), nowNanos) > HANDSHAKE_NANOS);
     }
@@ -137,7 +138,11 @@ final class Admission implements PeerSessions.Listener {
             throw new StoreException("interrupted while waiting for other members", e);
         }
         ClusterView known = membership.get().view();
-        int there = known.ringState() == null ? known.aliveCount() : known.servingCount();
+        long there = known.ringState() == null
+                ? known.members().keySet().stream()
+                        .filter(node -> known.isAlive(node) && !known.isDataless(node))
+                        .count()
+                : known.servingCount();
         String state = there + " of " + membership.get().expectedMembers()
                 + " expected members are alive and in the ring after "
                 + config.joinTimeout().toMillis() + " ms" + unknownHosts();
@@ -248,6 +253,9 @@ final class Admission implements PeerSessions.Listener {
         if (ring == null || ring.phase() == RingState.Phase.FORMING) {
             return false;
         }
+        if (config.dataless() && isStillMeeting(view)) {
+            return false;
+        }
         List<NodeId> voters = ring.voters();
         // Nobody waits for members that the ring does without.
         long witnesses = ring.witnesses().stream()
@@ -256,11 +264,17 @@ final class Admission implements PeerSessions.Listener {
         long away = ring.attendance().away().keySet().stream()
                 .filter(node -> !view.isAlive(node))
                 .count();
-        int comes = view.ring().contains(view.self()) ? 0 : 1;
+        int comes = view.ring().contains(view.self()) || config.dataless() ? 0 : 1;
         return view.solitude().isAlone()
                 || (view.servingCount() > 0
                         && view.servingCount() + comes + witnesses + away
                                 >= membership.get().expectedMembers());
+    }
+
+    /** Whether the first calls would fail for lack of replicas that are neither heard yet nor known to be dead. */
+    private boolean isStillMeeting(ClusterView view) {
+        return view.members().values().stream().anyMatch(member -> member.state() == MemberState.SUSPECT)
+                && Availability.unreadablePartitions(view, config.readConsistency(), view::isAlive) > 0;
     }
 
     private Optional<String> rejection() {

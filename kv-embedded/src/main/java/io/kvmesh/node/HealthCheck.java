@@ -81,8 +81,8 @@ final class HealthCheck {
 
     /** See {@link io.kvmesh.api.Admin#isSafe()}. A store that is alone holds the only replica of its keys. */
     boolean isSafe() {
-        if (mesh == null) {
-            return false;
+        if (mesh == null || config.dataless()) {
+            return config.dataless();
         }
         ClusterView current = mesh.view();
         RingState ring = current.ringState();

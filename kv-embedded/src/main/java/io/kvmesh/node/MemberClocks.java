@@ -26,6 +26,7 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -39,6 +40,7 @@ import org.jspecify.annotations.Nullable;
  *   <li>Times are compared with this member's monotonic clock, which does not jump when its wall clock is set.
  *   <li>If the clocks of more than half of the living members agree, these are right. A clock is off when it is further
  *       from them than {@link #APART_MICROS_MAX} whatever happened between question and answer.
+ *   <li>Dataless members have no vote in that, and only they report their own clocks.
  *   <li>If this member's own clock is off, its {@link HybridClock} goes by the right ones.
  *   <li>Without such a majority, as with two members, it can only be told which clocks differ from this member's.
  * </ol>
@@ -283,12 +285,16 @@ final class MemberClocks {
 
         static Findings of(ClusterView view, SortedMap<NodeId, Span> spans) {
             SortedMap<NodeId, Span> living = new TreeMap<>(spans);
-            living.keySet().removeIf(node -> !view.isAlive(node));
+            Predicate<NodeId> votes = node -> view.isAlive(node) && !view.isDataless(node);
+            living.keySet().removeIf(votes.negate());
+            long voters = view.members().keySet().stream().filter(votes).count();
             List<Span> agreeing = largestGroup(new ArrayList<>(living.values()));
-            boolean agreed = 2 * agreeing.size() > view.aliveCount();
-            Span own = living.get(view.self());
+            boolean agreed = 2L * agreeing.size() > voters;
+            boolean isComplete = living.size() == voters;
+            Span own = view.isAlive(view.self()) ? spans.get(view.self()) : null;
             TreeMap<NodeId, Long> ahead = new TreeMap<>();
-            if (own != null && (agreed || living.size() == view.aliveCount())) {
+            if (own != null && (agreed || isComplete)) {
+                living.put(view.self(), own);
                 long rightMicros = (agreed ? agreeing.get(agreeing.size() / 2) : own).middleMicros();
                 living.forEach((node, span) -> {
                     long apartMicros = span.apartMicros(rightMicros);

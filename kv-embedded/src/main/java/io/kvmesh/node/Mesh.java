@@ -374,6 +374,9 @@ final class Mesh implements Membership.Listener {
             throw new StoreException(String.valueOf(e.getMessage()), e);
         }
         admission.await(wasMember, discovery::describe);
+        if (config.dataless()) {
+            view().requireNoOlderMember("a dataless member");
+        }
         rebuild.start();
         clocks.start();
         // Both need the ring: a member that it lacks would not be asked, and hints for it would seem useless.

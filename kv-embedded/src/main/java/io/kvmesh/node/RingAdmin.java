@@ -135,7 +135,7 @@ final class RingAdmin {
 
     private static boolean isAway(ClusterView current, NodeId node) {
         return current.solitude().isAlone()
-                ? !node.equals(current.self()) && current.ring().contains(node)
+                ? !node.equals(current.survivor()) && current.ring().contains(node)
                 : current.attendance().away().containsKey(node);
     }
 
@@ -156,6 +156,7 @@ final class RingAdmin {
         RingState ring = current.ringState();
         Set<NodeId> seated = ring == null ? Set.of() : ring.seats().keySet();
         if (ring == null
+                || current.isDataless(current.self())
                 || (!ring.voters().contains(current.self())
                         && !current.solitude().isAlone())) {
             throw new StoreException("this member has no vote in the ring; ask one that has: "

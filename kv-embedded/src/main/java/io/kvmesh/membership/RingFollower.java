@@ -1,0 +1,128 @@
+package io.kvmesh.membership;
+
+import io.kvmesh.api.MemberState;
+import io.kvmesh.gossip.EndpointState;
+import io.kvmesh.gossip.EndpointState.EndpointStatus;
+import io.kvmesh.gossip.Roster;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.ring.RingState;
+import java.util.Comparator;
+import java.util.List;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Lets a dataless member follow the changes that are no later state of its ring. Confined to the control thread. It
+ * does nothing on other members.
+ *
+ * <ol>
+ *   <li>When the ring has dissolved, or no living member is in it any more, the dataless member goes to the oldest ring
+ *       of living members. It has no data to bring, so that ring may be a younger one.
+ *   <li>While one member is in {@link Solitude} and no other replica serves, the dataless member uses that member's
+ *       quorums. Atomic maps refuse here whenever they refuse there.
+ * </ol>
+ */
+final class RingFollower {
+    private static final Logger LOG = LoggerFactory.getLogger(Membership.class);
+
+    private final MembershipSeams context;
+    private final Roster roster;
+    private final ViewBuilder views;
+    private final RingStore store;
+    private final Consumer<NodeId> askForState;
+    private boolean hasAsked;
+
+    /** A member that serves alone, as it has told by gossip. */
+    record Survivor(NodeId node, Solitude.Kind kind) {}
+
+    RingFollower(
+            MembershipSeams context, Roster roster, ViewBuilder views, RingStore store, Consumer<NodeId> askForState) {
+        this.context = context;
+        this.roster = roster;
+        this.views = views;
+        this.store = store;
+        this.askForState = askForState;
+    }
+
+    /** A request without a reply may be repeated. To be called once per round of gossip. */
+    void round() {
+        hasAsked = false;
+    }
+
+    void look() {
+        if (!roster.self().isDataless()) {
+            return;
+        }
+        RingState own = store.state();
+        views.follow(own == null ? null : survivorIn(own));
+        EndpointState guide = guideToOtherRing();
+        if (guide != null && !hasAsked) {
+            hasAsked = true;
+            askForState.accept(guide.peer().node());
+        }
+    }
+
+    void onState(RingState told) {
+        EndpointState guide = roster.self().isDataless() ? guideToOtherRing() : null;
+        if (guide != null && lineageOf(guide) == told.epoch().lineage() && told.isServing() && store.follow(told)) {
+            LOG.info("The former ring has no living member; this dataless member follows ring {}", told);
+        }
+    }
+
+    /** A member of the ring to go to; null if there is none, or the present one goes on. */
+    private @Nullable EndpointState guideToOtherRing() {
+        RingState own = store.state();
+        if (own == null) {
+            return null;
+        }
+        long lineage = own.epoch().lineage();
+        List<EndpointState> living = roster.endpoints().stream()
+                .filter(told -> told.status() != EndpointStatus.LEFT
+                        && told.ring().epoch().number() > RingState.FORMING_NUMBER
+                        && roster.state(told.peer().node()) == MemberState.ALIVE)
+                .toList();
+        if (own.isServing() && living.stream().anyMatch(told -> lineageOf(told) == lineage)) {
+            return null;
+        }
+        return living.stream()
+                .filter(told -> lineageOf(told) != lineage && isReached(told))
+                .min(Comparator.comparingLong(told -> told.ring().foundedMicros()))
+                .orElse(null);
+    }
+
+    /** With a second replica that serves, the agreed quorums are right for both, even if both are alone. */
+    private @Nullable Survivor survivorIn(RingState state) {
+        List<EndpointState> serving = roster.endpoints().stream()
+                .filter(told -> !told.isDataless() && isReached(told) && serves(told, state))
+                .toList();
+        if (serving.size() != 1) {
+            return null;
+        }
+        EndpointState only = serving.get(0);
+        if (!only.attendance().alone() || !only.ring().epoch().equals(state.epoch())) {
+            return null;
+        }
+        return new Survivor(
+                only.peer().node(), only.attendance().decided() ? Solitude.Kind.DECIDED : Solitude.Kind.ASSUMED);
+    }
+
+    private static boolean serves(EndpointState told, RingState state) {
+        NodeId node = told.peer().node();
+        return state.holders().contains(node)
+                && (told.attendance().alone()
+                        || (told.attendance().ready() && !state.attendance().misses(node)));
+    }
+
+    private boolean isReached(EndpointState told) {
+        NodeId node = told.peer().node();
+        return roster.state(node) == MemberState.ALIVE
+                && context.messenger().hasSession(node)
+                && !context.listener().isSilent(node);
+    }
+
+    private static long lineageOf(EndpointState told) {
+        return told.ring().epoch().lineage();
+    }
+}
