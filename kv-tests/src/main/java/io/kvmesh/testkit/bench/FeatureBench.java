@@ -10,6 +10,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
+import java.util.function.Function;
 import java.util.function.Supplier;
 
 /**
@@ -18,6 +19,9 @@ import java.util.function.Supplier;
  * <p>All maps of KvMesh live in the same processes, so they share compiled code and heap. Each round gives every
  * variant of a figure one turn, and the order rotates. A turn ends when the members are at rest, so its CPU time
  * includes the compactions and events that it caused.
+ *
+ * <p>Rounds are measured once the JIT compilers are nearly idle. Until then a variant with more code of its own looks
+ * slower than it is, since more of its code is not compiled yet.
  */
 public final class FeatureBench {
     private static final String OWN = "kvmesh";
@@ -25,6 +29,9 @@ public final class FeatureBench {
     private static final int LOADERS_PER_MEMBER = 2;
     private static final int WARM_UP_QUERIERS = 4;
     private static final int BUILD_SIZES_APART = 10;
+
+    /** The warm-up ends with a round whose compilation time is below this share of its CPU time. */
+    private static final double WARM_COMPILATION_SHARE = 0.2;
 
     private final FeatureOptions options;
     private final PrintStream out;
@@ -214,11 +221,40 @@ public final class FeatureBench {
     private void byTurns(List<Runnable> turns) {
         List<Runnable> order = new ArrayList<>(turns);
         meshes.values().forEach(BenchMesh::awaitQuiet);
-        for (int round = -options.warmUpRounds(); round < options.mesh().runs(); round++) {
-            measuring = round >= 0;
-            order.forEach(Runnable::run);
-            Collections.rotate(order, 1);
+        measuring = false;
+        List<Double> warmUp = new ArrayList<>();
+        double share = Double.MAX_VALUE;
+        while (share >= WARM_COMPILATION_SHARE && warmUp.size() < options.warmUpRoundsMax()) {
+            share = round(order);
+            warmUp.add(share);
         }
+        measuring = true;
+        List<Double> measured = new ArrayList<>();
+        while (measured.size() < options.mesh().runs()) {
+            measured.add(round(order));
+        }
+        out.println(
+                "# compilation time, to CPU time: warm-up " + percents(warmUp) + ", measured " + percents(measured));
+    }
+
+    /** Gives each variant a turn, and returns the compilation time of the members as a share of their CPU time. */
+    private double round(List<Runnable> order) {
+        Duration compilationBefore = sum(system -> map(system, "any", 1).compilationTime());
+        Duration cpuBefore = sum(system -> mesh(system).cpuTime());
+        order.forEach(Runnable::run);
+        Collections.rotate(order, 1);
+        Duration cpu = sum(system -> mesh(system).cpuTime()).minus(cpuBefore);
+        Duration compilation =
+                sum(system -> map(system, "any", 1).compilationTime()).minus(compilationBefore);
+        return (double) compilation.toNanos() / Math.max(1, cpu.toNanos());
+    }
+
+    private Duration sum(Function<String, Duration> ofSystem) {
+        return meshes.keySet().stream().map(ofSystem).reduce(Duration.ZERO, Duration::plus);
+    }
+
+    private static List<String> percents(List<Double> shares) {
+        return shares.stream().map(share -> Math.round(100 * share) + " %").toList();
     }
 
     private void turn(String name, RemoteItems map, Supplier<PointSample> work) {
@@ -248,6 +284,10 @@ public final class FeatureBench {
     }
 
     private RemoteItems map(String system, String name, int keys) {
-        return new RemoteItems(Objects.requireNonNull(meshes.get(system)), name, keys, report);
+        return new RemoteItems(mesh(system), name, keys, report);
+    }
+
+    private BenchMesh mesh(String system) {
+        return Objects.requireNonNull(meshes.get(system));
     }
 }

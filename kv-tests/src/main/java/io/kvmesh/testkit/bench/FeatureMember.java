@@ -84,6 +84,7 @@ final class FeatureMember {
             case "index-heap" -> heapDuring(map(name)::index);
             case "drop-index" -> timed(((ItemMap.Own) map(name)).byScore()::drop);
             case "count" -> count((ItemMap.Own) map(name), generation);
+            case "compilation" -> compilation();
             case "point" -> callers.query(map(name), generation, Words.integer(words, "threads"), window(words));
             default -> throw new IllegalArgumentException("unknown command '" + command + "'");
         };
@@ -121,6 +122,14 @@ final class FeatureMember {
         work.run();
         sample.windowNanos = System.nanoTime() - start;
         sample.writes.record(sample.windowNanos);
+        return sample;
+    }
+
+    /** For how long the JIT compilers of this process have worked, as the CPU time of a sample. */
+    private static PointSample compilation() {
+        PointSample sample = new PointSample();
+        sample.cpuNanos = TimeUnit.MILLISECONDS.toNanos(
+                ManagementFactory.getCompilationMXBean().getTotalCompilationTime());
         return sample;
     }
 

@@ -10,9 +10,9 @@ import java.util.stream.Stream;
  *
  * @param mesh the options that {@code bench cluster} has too
  * @param keys how many keys a pass has
- * @param warmUpRounds rounds before the measured ones
+ * @param warmUpRoundsMax the most rounds before the measured ones
  */
-record FeatureOptions(ClusterOptions mesh, List<Figure> figures, int keys, int warmUpRounds) {
+record FeatureOptions(ClusterOptions mesh, List<Figure> figures, int keys, int warmUpRoundsMax) {
     static final String USAGE = """
             usage: bench features [options]
               Siblings, watches and indexes, each by turns with what it is compared to. Members are separate JVMs on
@@ -25,13 +25,13 @@ record FeatureOptions(ClusterOptions mesh, List<Figure> figures, int keys, int w
                                    build     building an index of --records, and of a tenth of them; its heap
               --system S,S       kvmesh (default), or kvmesh,hazelcast to compare event and query
               --members N        how many there are; 1 for a store that is alone (default 3)
-              --keys N           a turn of siblings and writes calls each of so many keys once (default 50000)
+              --keys N           a turn of siblings and writes calls each of so many keys once (default 20000)
               --records N        records for query and build, at least 100 (default 1000000)
               --value BYTES      size of the text in a record (default 100)
               --threads N        callers of siblings and writes, over the whole mesh (default 16)
               --runs N           measured rounds; the median counts (default 5)
-              --rounds-before N  rounds before those, for the compiler (default 3)
-              --seconds N        time of a turn of event and query (default 2)
+              --rounds-before N  the most rounds before those; they end once the JIT compilers are idle (default 6)
+              --seconds N        time of a turn of event and query (default 1)
               --dir DIRECTORY    where the members keep their data (default: a temporary directory)
               --java HOME        the JDK of the members (default: the one that runs this)
               --jvm ARGUMENT     a JVM argument for the members, which have 2 GB of heap; may be repeated
@@ -48,8 +48,16 @@ record FeatureOptions(ClusterOptions mesh, List<Figure> figures, int keys, int w
             "--dir",
             "--java",
             "--jvm");
+
+    /**
+     * HotSpot takes a method out of its compile queue after 50 ms without a call. The callers leave the compilers
+     * little CPU during a turn, so the compilers must be able to finish their queue between the turns.
+     */
+    private static final String KEEP_COMPILE_QUEUE = "--jvm -XX:TieredCompileTaskTimeout=600000";
+
     private static final String DEFAULTS =
-            "--records 1000000 --value 100 --threads 16 --runs 5 --seconds 2 --jvm -Xms2g --jvm -Xmx2g";
+            "--records 1000000 --value 100 --threads 16 --runs 5 --seconds 1 --jvm -Xms2g --jvm -Xmx2g "
+                    + KEEP_COMPILE_QUEUE;
     private static final int KEYS_MIN = 100;
     private static final int KEYS_MAX = 5_000_000;
 
@@ -91,8 +99,8 @@ record FeatureOptions(ClusterOptions mesh, List<Figure> figures, int keys, int w
                                 .map(FeatureOptions::figure)
                                 .distinct()
                                 .toList(),
-                given.number("--keys", 50_000, KEYS_MIN, KEYS_MAX),
-                given.number("--rounds-before", 3, 0, 99));
+                given.number("--keys", 20_000, KEYS_MIN, KEYS_MAX),
+                given.number("--rounds-before", 6, 0, 99));
     }
 
     private static Figure figure(String text) {

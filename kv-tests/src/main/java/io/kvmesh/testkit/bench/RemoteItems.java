@@ -77,6 +77,13 @@ final class RemoteItems {
         return report.check(mesh.point(List.of(threads), words(), 0, seconds));
     }
 
+    /** For how long the JIT compilers of all members have worked. That includes their waits for a processor. */
+    Duration compilationTime() {
+        return Duration.ofNanos(mesh.members().stream()
+                .mapToLong(member -> ask(member, "compilation").cpuNanos)
+                .sum());
+    }
+
     /** Gives a command to the first member. */
     PointSample ask(String command) {
         return ask(mesh.members().get(0), command);
