@@ -109,11 +109,9 @@ final class EntryStore {
         }
     }
 
-    /** @throws KvException if some of them stay */
-    void remove(MapId map, List<Key> entries) {
-        if (!entries.isEmpty()) {
-            write(mutations(map, entries, Cell.tombstone(nextVersion())));
-        }
+    /** What to {@link #write} to remove some entries. An entry that is added after this call stays. */
+    List<Mutation> tombstones(MapId map, List<Key> entries) {
+        return mutations(map, entries, Cell.tombstone(nextVersion()));
     }
 
     /** What a build is to {@link #write} for some entries. */

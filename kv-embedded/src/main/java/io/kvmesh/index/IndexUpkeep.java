@@ -109,7 +109,9 @@ final class IndexUpkeep {
         return build == null ? 0 : (int) (100 * build.progress());
     }
 
+    /** Also stores the removals that writes and walks have left for the next batch. */
     synchronized void stopWalks() {
+        index.flush();
         if (build != null) {
             build.cancel();
             build = null;
@@ -218,6 +220,7 @@ final class IndexUpkeep {
 
         @Override
         public long onStepEnd() {
+            index.flush();
             checked = 0;
             return 0;
         }

@@ -58,6 +58,7 @@ final class LocalIndex implements StoreRule {
 
     private final StorageEngine records;
     private final EntryStore entries;
+    private final StaleEntries staleEntries;
     private final MapRules rules;
     private final Partitioner partitioner;
     private volatile boolean ended;
@@ -69,6 +70,7 @@ final class LocalIndex implements StoreRule {
         this.definition = definition;
         this.number = number;
         this.entryMap = EntryStore.mapOf(number);
+        this.staleEntries = new StaleEntries(entries, entryMap);
         this.rules = records.rules(map);
         this.partitioner = new Partitioner(records.partitions());
     }
@@ -97,12 +99,13 @@ final class LocalIndex implements StoreRule {
 
     @Override
     public Cell before(Key key, @Nullable Cell present, Cell cell) {
-        if (cell.isTombstone() || (present != null && present.version().isNewerThan(cell.version()))) {
+        if (present != null && present.version().isNewerThan(cell.version())) {
             return cell;
         }
         Entries all = countedEntriesOf(key, cell);
-        List<Key> added =
-                present == null || outlives(cell, present) ? all.keys() : all.without(entriesOf(key, present));
+        Entries old = entriesOf(key, present);
+        staleEntries.note(key, old.without(all));
+        List<Key> added = present == null || outlives(cell, present) ? all.keys() : all.without(old);
         try {
             entries.add(entryMap, added, cell.expiryMicros());
         } catch (KvException e) {
@@ -127,10 +130,11 @@ final class LocalIndex implements StoreRule {
         if (present == null || present.isTombstone()) {
             return;
         }
-        List<Key> stale = entriesOf(key, present).without(entriesOf(key, stored));
         // A batch is stored as a whole, and may have written the key once more.
+        List<Key> noted = isCopy ? null : staleEntries.takeNote(key);
+        List<Key> stale = noted != null ? noted : entriesOf(key, present).without(entriesOf(key, stored));
         if (!stale.isEmpty() && (!isCopy || isNewest(key, stored))) {
-            remove(stale);
+            staleEntries.remove(stale);
         }
     }
 
@@ -153,12 +157,9 @@ final class LocalIndex implements StoreRule {
         return entries.write(batch);
     }
 
-    private void remove(List<Key> stale) {
-        try {
-            entries.remove(entryMap, stale);
-        } catch (KvException e) {
-            LOG.debug("Stale entries of index '{}' stay until a query or a sweep meets them", definition, e);
-        }
+    /** Stores the removals that wait for their batch. */
+    void flush() {
+        staleEntries.flush();
     }
 
     /** The entries of a cell that is new to this index. */
@@ -176,6 +177,7 @@ final class LocalIndex implements StoreRule {
 
     /** Reads a page, which ends early when it has passed many entries that give no result. Reads the disk. */
     ScanPage read(IndexRequest request) {
+        flush();
         List<KeyedCell> found = new ArrayList<>();
         long bytes = 0;
         long cost = 0;
@@ -228,7 +230,7 @@ final class LocalIndex implements StoreRule {
             if (entriesOf(key, locked).contains(entry)) {
                 return locked;
             }
-            remove(List.of(entry));
+            staleEntries.remove(List.of(entry));
             return null;
         });
     }
