@@ -40,7 +40,9 @@ public final class SimTieBreaker {
         /** Calls take effect, and half of them fail afterwards. */
         LOSING_REPLIES,
         /** Reads succeed, and writes fail without an effect. */
-        READ_ONLY
+        READ_ONLY,
+        /** Each compare-and-set finds another version, as if other members were always faster. */
+        CONFLICTING
     }
 
     public SimTieBreaker(SimLoop loop) {
@@ -110,7 +112,8 @@ public final class SimTieBreaker {
         public boolean compareAndSet(String cluster, long expectedVersion, Row next) throws IOException {
             return write(() -> {
                 Row present = rows.get(cluster);
-                boolean matches = expectedVersion == (present == null ? NO_ROW : present.version());
+                boolean matches =
+                        link() != Link.CONFLICTING && expectedVersion == (present == null ? NO_ROW : present.version());
                 if (matches) {
                     rows.put(cluster, next);
                 }

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.kvmesh.KvStore;
 import io.kvmesh.api.Health;
+import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.KvException;
 import io.kvmesh.api.TieBreaker;
 import io.kvmesh.api.TieBreaker.Row;
@@ -28,11 +29,9 @@ class TieBreakerTest {
     private static final Duration LIMIT = Duration.ofMinutes(1);
 
     private final Map<Integer, TieBreaker> tieBreakers = new TreeMap<>();
-    private final SimCluster cluster = SimCluster.of(2)
-            .configure(builder -> builder.goOnAloneAfter(Duration.ofSeconds(3)))
-            .configureEach((index, builder) ->
-                    tieBreakers.containsKey(index) ? builder.tieBreaker(tieBreakers.get(index)) : builder)
-            .seed(1);
+    private boolean hasSeeds = true;
+    private final SimCluster cluster =
+            SimCluster.of(2).configureEach(this::settings).seed(1);
     private final SimTieBreaker database = new SimTieBreaker(cluster.loop());
 
     @AfterEach
@@ -133,6 +132,16 @@ class TieBreakerTest {
             member.start();
         }
         assertThat(serving()).hasSize(2);
+    }
+
+    @Test
+    void aVoteCountsOnlyIfItsWriteHeld() {
+        start();
+        database.use(0, Link.CONFLICTING);
+        cluster.member(1).kill();
+        pass(5);
+        assertThat(serving()).isEmpty();
+        assertThat(problems(0)).contains("have met a changed version");
     }
 
     @Test
@@ -251,6 +260,62 @@ class TieBreakerTest {
         opening.join(LIMIT);
         assertThat(serving()).containsExactly(1);
         awaitHealthy();
+    }
+
+    @Test
+    @Tag("slow")
+    void withoutSeedsNoRingIsFoundedUntilTheDatabaseAnswers() {
+        hasSeeds = false;
+        configure(0, 1);
+        database.use(0, Link.DOWN);
+        database.use(1, Link.DOWN);
+        List<SimThread> openings = cluster.members().stream()
+                .map(member -> cluster.run("opening", member::start))
+                .toList();
+        pass(15);
+        assertThat(cluster.members()).noneMatch(SimMember::isOpen);
+        database.heal();
+        openings.forEach(opening -> opening.join(LIMIT));
+        assertThat(store(0).admin().ring().id())
+                .isEqualTo(store(1).admin().ring().id());
+        awaitHealthy();
+    }
+
+    @Test
+    void aClosingMemberDoesNotLeaveEverythingToOneThatHasJustDied() {
+        start();
+        cluster.member(1).loseMachine();
+        restart(0);
+        pass(2);
+        assertThat(serving()).containsExactly(0);
+    }
+
+    @Test
+    @Tag("slow")
+    void aMemberThatHasTheSettingDoesNotGoOnAloneBeforeTheRowVotes() {
+        cluster.start().settle();
+        configure(0);
+        restart(0);
+        cluster.network().cut(0, 1);
+        pass(10);
+        assertThat(problems(1)).contains("stands alone");
+        assertThat(problems(0)).doesNotContain("stands alone");
+    }
+
+    private KvConfig.Builder settings(int member, KvConfig.Builder usual) {
+        KvConfig.Builder builder = hasSeeds ? usual : withoutSeeds(cluster.member(member));
+        builder.goOnAloneAfter(Duration.ofSeconds(3));
+        return tieBreakers.containsKey(member) ? builder.tieBreaker(tieBreakers.get(member)) : builder;
+    }
+
+    private static KvConfig.Builder withoutSeeds(SimMember member) {
+        return KvConfig.builder()
+                .directory(member.directory())
+                .bind(member.address().host(), member.address().port())
+                .cluster("sim")
+                .partitions(8)
+                .valueBytesMax(1_024)
+                .logSegmentBytes(1 << 20);
     }
 
     private void configure(int... members) {

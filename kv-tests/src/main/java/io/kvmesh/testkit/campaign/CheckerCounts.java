@@ -41,6 +41,9 @@ final class CheckerCounts {
                                 MirrorHistory.CHECKER,
                                 QuietWatch.CHECKER,
                                 Shifts.CHECKER,
+                                TieBreakerFaults.CHECKER,
+                                LockHolders.CHECKER,
+                                ServesAgain.CHECKER,
                                 PlannedStops.CHECKER))
                 .flatMap(List::stream)
                 .forEach(checker -> counts.put(checker, new Count(0, 0, 0)));

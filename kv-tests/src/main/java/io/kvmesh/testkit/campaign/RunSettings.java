@@ -84,7 +84,13 @@ record RunSettings(
             return drawn.withErrands(random);
         }
         if (scenario.equals(Scenario.PAIR)) {
-            return drawn.withShifts(random);
+            int few = random.chance(0.03) ? 1 : random.chance(0.45) ? 2 : 3;
+            return drawn.withShifts(random, few, drawn.thinkTime);
+        }
+        if (scenario.equals(Scenario.TIE_BREAKER)) {
+            // The row also votes beside four members. Its runs are long, so callers take their time.
+            int few = random.chance(0.85) ? 2 : 3 + random.nextInt(2);
+            return drawn.withShifts(random, few, drawn.thinkTime.multipliedBy(6));
         }
         if (scenario.equals(Scenario.STOPS)) {
             return drawn.withPlannedStops(random);
@@ -135,9 +141,9 @@ record RunSettings(
     }
 
     /** Mostly two or three members, each of which holds everything. */
-    private RunSettings withShifts(RandomSource random) {
+    private RunSettings withShifts(RandomSource random, int memberCount, Duration pause) {
         return new RunSettings(
-                random.chance(0.03) ? 1 : random.chance(0.45) ? 2 : 3,
+                memberCount,
                 3,
                 1 << random.nextInt(5),
                 vnodes,
@@ -153,7 +159,7 @@ record RunSettings(
                 List.of(ConsistencyLevel.QUORUM),
                 KEYS_REPAIRED_FACTOR * keys,
                 callers,
-                thinkTime,
+                pause,
                 readShare,
                 deleteShare,
                 Duration.ZERO,

@@ -111,6 +111,10 @@ record Scenario(
     static final Scenario PAIR =
             of("pair", "one to three members, or two and a witness: closes, crashes, cuts, restarts");
 
+    /** Its faults are those of {@link TieBreakerFaults}, and of no plan. */
+    static final Scenario TIE_BREAKER =
+            of("tie-breaker", "crashes and cuts, with a tie-breaker that is slow, down or cut off from one side");
+
     /** Its faults are those of {@link PlannedStops}, and of no plan. */
     static final Scenario STOPS = of("stops", "members are closed during joins, leaves and partial network partitions");
 
@@ -156,7 +160,7 @@ record Scenario(
     private static final List<Scenario> ALL = Stream.of(
                     WITHOUT_REPAIRS,
                     List.of(REPAIR, ERRANDS, PAIR, STOPS, LEASES, WATCH, INDEX),
-                    List.of(SIBLINGS, SIBLINGS_PRUNING),
+                    List.of(SIBLINGS, SIBLINGS_PRUNING, TIE_BREAKER),
                     RACES,
                     List.of(ATOMIC_CLOCKS, CONTENTION))
             .flatMap(List::stream)
@@ -168,6 +172,7 @@ record Scenario(
     private static final double ERRANDS_SHARE = 0.04;
     private static final double PAIR_SHARE = 0.08;
     private static final double STOPS_SHARE = 0.04;
+    private static final double TIE_BREAKER_SHARE = 0.03;
     private static final double INDEX_SHARE = 0.05;
     private static final double SIBLINGS_SHARE = 0.08;
     private static final double SIBLINGS_PRUNING_SHARE = 0.25;
@@ -207,7 +212,7 @@ record Scenario(
 
     /** Whether all its faults are those of a {@link FaultPlan}. */
     boolean followsPlan() {
-        return !equals(ERRANDS) && !equals(PAIR) && !equals(STOPS);
+        return !equals(ERRANDS) && !equals(PAIR) && !equals(TIE_BREAKER) && !equals(STOPS);
     }
 
     /**
@@ -232,7 +237,7 @@ record Scenario(
         if (random.chance(SIBLINGS_SHARE)) {
             return random.chance(SIBLINGS_PRUNING_SHARE) ? SIBLINGS_PRUNING : SIBLINGS;
         }
-        return random.chance(INDEX_SHARE) ? INDEX : drawn;
+        return random.chance(INDEX_SHARE) ? INDEX : random.chance(TIE_BREAKER_SHARE) ? TIE_BREAKER : drawn;
     }
 
     private static Scenario drawCommon(RandomSource random) {

@@ -65,6 +65,7 @@ final class SeedRun {
     private final RandomSource random;
     private final ErrorLog errorLog;
     private final Shifts.@Nullable Crew crew;
+    private final @Nullable TieBreakerFaults tieBreaker;
     private final List<Violation> violations = new ArrayList<>();
     private final Map<String, Judgement> judgements = new TreeMap<>();
     private final Set<Integer> newcomers = new TreeSet<>();
@@ -91,6 +92,7 @@ final class SeedRun {
                 .configureEach(this::configure)
                 .seed(seed);
         cluster.loop().limitEvents(EVENTS_MAX);
+        tieBreaker = scenario.equals(Scenario.TIE_BREAKER) ? new TieBreakerFaults(cluster, drawn.split()) : null;
         indexes = scenario.equals(Scenario.INDEX) ? new IndexCallers(cluster, settings, drawn.split()) : null;
     }
 
@@ -104,6 +106,9 @@ final class SeedRun {
         }
         if (crew != null) {
             return crew.applyTo(index, builder);
+        }
+        if (tieBreaker != null) {
+            return tieBreaker.applyTo(index, builder);
         }
         if (hasErrands()) {
             return builder.rack("rack-" + index % Errands.RACKS);
@@ -264,6 +269,8 @@ final class SeedRun {
             add(
                     PlannedStops.CHECKER,
                     Judgement.ofRun(new PlannedStops(cluster, settings, avoided, random.split()).run()));
+        } else if (tieBreaker != null) {
+            tieBreaker.run(this::add);
         } else if (crew != null) {
             add(Shifts.CHECKER, Judgement.ofRun(new Shifts(cluster, crew, faults.losses(), random.split()).run()));
         } else {
