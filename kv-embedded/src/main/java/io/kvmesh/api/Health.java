@@ -11,6 +11,8 @@ public record Health(Status status, List<String> problems) {
     /** How the problem begins that tells of failing reads. A further component would break record patterns. */
     private static final String READS_FAIL = "reads at ";
 
+    private static final String NOT_READY = "not ready: ";
+
     public Health {
         problems = List.copyOf(problems);
     }
@@ -23,6 +25,15 @@ public record Health(Status status, List<String> problems) {
         return status == Status.READ_ONLY
                 ? problems.stream().noneMatch(problem -> problem.startsWith(READS_FAIL))
                 : status != Status.CLOSED;
+    }
+
+    /**
+     * Whether a rollout may count on this member: the store is open and, if it is {@linkplain KvSettings#ephemeral()
+     * ephemeral}, holds its share of the keys. Use it for a readiness probe. Unlike {@link #available()} it stays true
+     * when other members fail, so a lost quorum does not take all instances out of service.
+     */
+    public boolean ready() {
+        return status != Status.CLOSED && problems.stream().noneMatch(problem -> problem.startsWith(NOT_READY));
     }
 
     /** The status and the problems. An open store that is not {@link #available()} is called UNAVAILABLE. */

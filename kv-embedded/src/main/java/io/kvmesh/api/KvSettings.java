@@ -103,8 +103,25 @@ public abstract class KvSettings<B extends KvSettings<B>> {
     }
 
     /**
-     * Declares that the directory of this member is lost when its process ends, as in a pod without a volume.
-     * Without {@link #directory} the member is {@link #temporary}. {@link #gcGrace} defaults to one hour, and
+     * Declares that the directory of this member is lost when its process ends, as in a pod without a volume. The ring
+     * then looks after the member without an operator.
+     *
+     * <ul>
+     *   <li>{@code open} returns when the member holds its share of the keys, see {@link Health#ready()}.
+     *   <li>{@code close} hands that share over and leaves the ring, within 25 seconds.
+     *   <li>A newcomer replaces a dead member at once. Without one, the dead member is removed after 30 gossip
+     *       intervals, whatever {@link #removeAfter} says.
+     *   <li>If all members are ephemeral, the rest go on after 8 gossip intervals also without a majority, whatever
+     *       {@link #goOnAloneAfter} says. Writes and locks that only the lost members had are gone, and the health says
+     *       so. Fencing tokens still rise, as far as the wall clocks agree.
+     * </ul>
+     *
+     * <p><b>A longer network partition or pause can therefore give a lock two holders.</b> Each side goes on by itself,
+     * and when they meet again the newer write of each key stands. With a {@link #tieBreaker}, a side without a
+     * majority goes on only if no member of the other side reaches the database. Two sides then serve only while a
+     * majority is cut off from both the other members and the database, which cannot happen to a ring of two.
+     *
+     * <p>Without {@link #directory} the member is {@link #temporary}. {@link #gcGrace} defaults to one hour, and
      * {@link #hintWindow} to ten minutes.
      */
     public B ephemeral() {

@@ -163,6 +163,11 @@ public final class EndpointState {
         return place != null && place.dataless();
     }
 
+    /** Whether the member has told that its directory is lost with its process. */
+    public boolean isEphemeral() {
+        return place != null && place.ephemeral();
+    }
+
     /** What keeps the member from doing its part, in its own words; empty if nothing does. */
     public String trouble() {
         Field field = fields.get(TROUBLE);

@@ -64,7 +64,7 @@ public record Place(
 
     /** This place taken by a member, without tokens. */
     public RingMember takenBy(NodeId node) {
-        return new RingMember(node, weight, dataCenter, rack, List.of());
+        return new RingMember(node, weight, dataCenter, rack, List.of(), ephemeral);
     }
 
     byte[] encode() {

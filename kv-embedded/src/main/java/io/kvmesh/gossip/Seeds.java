@@ -116,6 +116,11 @@ public final class Seeds {
         return found.containsValue(node) || (state != null && addresses.contains(state.address()));
     }
 
+    /** The greatest number of addresses that one seed stands for, as far as its name has been looked up. */
+    public int addressesPerNameMax() {
+        return addresses.stream().mapToInt(seams.sessions()::addressCount).max().orElse(0);
+    }
+
     public boolean haveAllAnswered() {
         return sources.stream().allMatch(source -> source.addresses() != null)
                 && addresses.stream().allMatch(seed -> isSelf(seed) || isAlive(seed));
@@ -123,10 +128,13 @@ public final class Seeds {
 
     /**
      * Those at which no other member is known to live. Where this member answered itself another one may answer later:
-     * a name that stands for all members of a group gets an address for each that has started.
+     * a name that stands for all members of a group gets an address for each that has started. For an ephemeral
+     * member these are all seeds: the pods on the other side of a network partition may all have been replaced.
      */
     List<PeerAddress> lost() {
-        return addresses.stream().filter(seed -> !isAlive(seed)).toList();
+        return addresses.stream()
+                .filter(seed -> roster.self().isEphemeral() || !isAlive(seed))
+                .toList();
     }
 
     private boolean isSelf(PeerAddress seed) {

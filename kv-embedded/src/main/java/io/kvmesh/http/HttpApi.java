@@ -1,5 +1,6 @@
 package io.kvmesh.http;
 
+import io.kvmesh.api.Admin;
 import io.kvmesh.api.HttpConfig;
 import io.kvmesh.api.HttpRole;
 import io.kvmesh.api.KvConfig;
@@ -235,7 +236,11 @@ public final class HttpApi implements AutoCloseable {
      * and must not take all of them out of service.
      */
     private Answer ready(Request request) {
-        RingInfo ring = requireServing().node.admin().ring();
+        Admin admin = requireServing().node.admin();
+        if (!admin.health().ready()) {
+            throw new HttpFailure(503, "unavailable", "this member is closing, or lacks its share of the keys");
+        }
+        RingInfo ring = admin.ring();
         if (ring.phase() == RingInfo.Phase.NONE || 2 * ring.withoutQuorum() > ring.partitions()) {
             throw new HttpFailure(503, "unavailable", "this member reaches no quorum for most keys");
         }

@@ -33,6 +33,8 @@ final class Founding {
     private static final Logger LOG = LoggerFactory.getLogger(Membership.class);
     /** A member waits so many rounds for seeds that do not answer before it founds a ring without them. */
     private static final int ROUNDS_FOR_SEEDS = 5;
+    /** A founder waits so many rounds for living members to learn of its ring. */
+    private static final int ROUNDS_FOR_CANDIDATES = 3;
     /** With slow gossip so much time is enough. */
     private static final long SEEDS_NANOS = 5_000_000_000L;
 
@@ -98,9 +100,31 @@ final class Founding {
             }
             others += joining ? 1 : 0;
         }
-        if (others + 1 >= seeds.expectedMembers() && (rounds >= roundsForSeeds() || seeds.haveAllAnswered())) {
+        if (others + 1 >= seeds.expectedMembers() && (rounds >= roundsForSeeds() || haveAllStarted())) {
             found();
         }
+    }
+
+    /** Pods share one seed name, which has answered as soon as any one of them has. */
+    private boolean haveAllStarted() {
+        return seeds.haveAllAnswered()
+                && (!roster.self().isEphemeral()
+                        || roster.others(MemberState.ALIVE).size() + 1 >= seeds.addressesPerNameMax());
+    }
+
+    /**
+     * Whether an ephemeral founder still waits for living members to ask for a place. A ring of the first two that ask
+     * would lose its majority with either of them.
+     *
+     * @param formingRounds for how many rounds the ring has been forming
+     */
+    static boolean awaitsCandidates(Roster roster, int formingRounds) {
+        return roster.self().isEphemeral()
+                && formingRounds < ROUNDS_FOR_CANDIDATES
+                && roster.endpoints().stream()
+                        .anyMatch(told -> told.ring().isNone()
+                                && told.status() != EndpointStatus.LEFT
+                                && roster.state(told.peer().node()) == MemberState.ALIVE);
     }
 
     /** Whether this store was alone before, and is to found a ring of its own. Until then it learns of no other. */

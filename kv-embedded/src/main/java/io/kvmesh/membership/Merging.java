@@ -34,6 +34,9 @@ import org.slf4j.LoggerFactory;
  * in circles, however many rings meet. A member that was away learns of the end of its ring from anybody who was told,
  * or sees that the majority of the ring has gone. What was acknowledged is safe even if members go one by one: it is
  * with a quorum of replicas, and each of those keeps it until the older ring has it.
+ *
+ * <p>An ephemeral member never returns to a place that it still has in the older ring. That ring evicts it first, see
+ * {@link LossDetector}.
  */
 final class Merging {
     private static final Logger LOG = LoggerFactory.getLogger(Membership.class);
@@ -43,12 +46,14 @@ final class Merging {
     private final MembershipSeams seams;
     private final Roster roster;
     private final RingStore store;
-    /** By lineage, the latest states that were told of older rings. */
-    private final TreeMap<Long, RingState> older = new TreeMap<>();
+    private final LossDetector losses;
+    /** By lineage, the latest states that were told of older rings, and of any ring for a {@link Succession}. */
+    private final TreeMap<Long, RingState> others = new TreeMap<>();
     /** Lineages that were asked for in this round. */
     private final Set<Long> asked = new TreeSet<>();
 
-    Merging(MembershipSeams seams, Roster roster, RingStore store) {
+    Merging(MembershipSeams seams, Roster roster, RingStore store, LossDetector losses) {
+        this.losses = losses;
         this.seams = seams;
         this.roster = roster;
         this.store = store;
@@ -58,13 +63,13 @@ final class Merging {
     void round() {
         asked.clear();
         RingState own = store.state();
-        older.values()
+        others.values()
                 .removeIf(state -> own == null
-                        || !isOlder(state, own)
+                        || !isOfInterest(state, own)
                         || livingOf(state, state.epoch().lineage()) == 0);
     }
 
-    /** Members that know a later state of an older ring than this member, one of each ring. */
+    /** Members that know a later state of another ring than this member, one of each ring. */
     List<NodeId> toAsk() {
         RingState own = store.state();
         if (own == null || own.phase() == RingState.Phase.FORMING) {
@@ -76,7 +81,7 @@ final class Merging {
             boolean reachable =
                     roster.state(node) == MemberState.ALIVE && seams.messenger().hasSession(node);
             if (reachable
-                    && isOlder(other.ring(), own)
+                    && isOfInterest(other.ring(), own)
                     && isLaterThanKnown(other.ring().epoch())) {
                 boolean first = asked.add(other.ring().epoch().lineage());
                 if (first) {
@@ -88,27 +93,27 @@ final class Merging {
     }
 
     private boolean isLaterThanKnown(RingEpoch epoch) {
-        RingState known = older.get(epoch.lineage());
-        return known == null ? older.size() < OLDER_RINGS_MAX : epoch.isAfter(known.epoch());
+        RingState known = others.get(epoch.lineage());
+        return known == null ? others.size() < OLDER_RINGS_MAX : epoch.isAfter(known.epoch());
     }
 
     /** Takes note of a state of another ring. */
     void onState(RingState told) {
         RingState own = store.state();
-        if (own == null || !isOlder(told, own)) {
+        if (own == null || !isOfInterest(told, own)) {
             return;
         }
         if (!told.isServing()) {
-            older.remove(told.epoch().lineage());
+            others.remove(told.epoch().lineage());
         } else if (isLaterThanKnown(told.epoch())) {
-            older.put(told.epoch().lineage(), told);
+            others.put(told.epoch().lineage(), told);
         }
     }
 
     /** Goes to an older ring, if nothing keeps this member in its own one any more. True if it did. */
     boolean look() {
         RingState own = store.state();
-        if (own == null || own.phase() == RingState.Phase.FORMING || older.isEmpty()) {
+        if (own == null || own.phase() == RingState.Phase.FORMING || others.isEmpty()) {
             return false;
         }
         boolean left = roster.self().status() == EndpointStatus.LEFT;
@@ -129,9 +134,9 @@ final class Merging {
             return null;
         }
         RingState oldest = null;
-        for (RingState state : older.values()) {
+        for (RingState state : others.values()) {
             boolean better = isOlder(state, own) && (oldest == null || state.isOlderThan(oldest));
-            if (better && hasMajority(state, own)) {
+            if (better && hasMajority(state, own) && !hasToEvictFirst(state, own)) {
                 oldest = state;
             }
         }
@@ -148,12 +153,45 @@ final class Merging {
         return there > 0 && there + coming > older.voters().size() / 2;
     }
 
+    /** A mixed ring without its majority can neither evict nor have a successor, so its members may return. */
+    private boolean hasToEvictFirst(RingState older, RingState own) {
+        boolean hasDefectors = older.seats().values().stream()
+                .map(RingState.Seat::member)
+                .anyMatch(member ->
+                        member.ephemeral() && livesIn(member.node(), own.epoch().lineage()));
+        return older.isEphemeral() ? hasDefectors || !isCurrent(older) : hasDefectors && hasQuorum(older);
+    }
+
+    /** The latest states of the other rings that serve, as far as they concern this member. */
+    List<RingState> otherRings() {
+        RingState own = store.state();
+        return others.values().stream()
+                .filter(state -> own != null
+                        && isOfInterest(state, own)
+                        && store.endOf(state.epoch().lineage()) == null)
+                .toList();
+    }
+
+    /** Whether a majority of the voters of a ring is alive and in that ring. */
+    boolean hasQuorum(RingState state) {
+        return livingOf(state, state.epoch().lineage()) > state.voters().size() / 2;
+    }
+
+    /** Whether no living member tells of a later state of a ring. */
+    boolean isCurrent(RingState state) {
+        return roster.endpoints().stream()
+                .noneMatch(told -> told.ring().epoch().isAfter(state.epoch())
+                        && roster.state(told.peer().node()) == MemberState.ALIVE);
+    }
+
     /** How many of those with a vote in a ring are alive, and are in the ring of this lineage. */
     private long livingOf(RingState state, long lineage) {
-        return state.voters().stream()
-                .filter(node -> node.equals(seams.self().node()) || roster.state(node) == MemberState.ALIVE)
-                .filter(node -> lineageOf(node) == lineage)
-                .count();
+        return state.voters().stream().filter(node -> livesIn(node, lineage)).count();
+    }
+
+    private boolean livesIn(NodeId node, long lineage) {
+        return (node.equals(seams.self().node()) || roster.state(node) == MemberState.ALIVE)
+                && lineageOf(node) == lineage;
     }
 
     private long lineageOf(NodeId node) {
@@ -172,6 +210,17 @@ final class Merging {
         RingState own = store.state();
         EndpointState known = roster.endpoint(node);
         return own != null && known != null && isOlder(known.ring(), own);
+    }
+
+    private boolean isOfInterest(RingState state, RingState own) {
+        return isOlder(state, own) || (state.epoch().lineage() != own.epoch().lineage() && losses.mayGiveUpQuorums());
+    }
+
+    private boolean isOfInterest(RingNote note, RingState own) {
+        return isOlder(note, own)
+                || (note.epoch().lineage() != own.epoch().lineage()
+                        && note.epoch().number() > RingState.FORMING_NUMBER
+                        && losses.mayGiveUpQuorums());
     }
 
     private static boolean isOlder(RingState state, RingState own) {

@@ -36,6 +36,8 @@ final class RingAgreement {
     private final RollCall rollCall;
     private final RingFollower follower;
     private final TieBreakerVoter tieBreaker;
+    private final LossDetector losses;
+    private final Succession succession;
     private RingEpoch asked = RingEpoch.NONE;
     /** What others were found to act by in this round; each refused request says it again. */
     private final Set<Difference> differences = new HashSet<>();
@@ -61,10 +63,12 @@ final class RingAgreement {
         store = new RingStore(seams, roster, views, records);
         acceptor = new Paxos.Acceptor(seams, records, saved);
         proposer = new Paxos.Proposer(seams.self(), this::send, this::onDecided);
-        merging = new Merging(seams, roster, store);
         tieBreaker = new TieBreakerVoter(seams, roster, views, records, control, this::onMessage);
+        losses = new LossDetector(seams, roster, store);
+        merging = new Merging(seams, roster, store, losses);
+        succession = new Succession(seams, roster, views, store, merging, losses, tieBreaker);
         rollCall = new RollCall(seams, roster, views, records, tieBreaker);
-        planner = new RingPlanner(seams, roster, views, seeds, store, proposer, merging, rollCall, tieBreaker);
+        planner = new RingPlanner(seams, roster, views, seeds, store, proposer, merging, losses, rollCall, tieBreaker);
         follower = new RingFollower(seams, roster, views, store, this::ask);
         founding = new Founding(seams, roster, store, seeds);
     }
@@ -89,7 +93,9 @@ final class RingAgreement {
         planner.round(acceptor.epoch(), acceptor.accepted());
         asked = RingEpoch.NONE;
         differences.clear();
+        losses.round();
         merging.round();
+        succession.round();
         founding.round();
         follower.round();
         onNews();
@@ -99,7 +105,7 @@ final class RingAgreement {
     void onNews() {
         askWhoIsAhead();
         merging.toAsk().forEach(this::ask);
-        if (merging.look()) {
+        if (merging.look() || succession.look()) {
             proposer.abandon();
         }
         founding.look();

@@ -8,7 +8,9 @@ import io.kvmesh.membership.Paxos.Ballot;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.ring.Attendance;
+import io.kvmesh.ring.Loss;
 import io.kvmesh.ring.Replication;
+import io.kvmesh.ring.RingHistory;
 import io.kvmesh.ring.RingMember;
 import io.kvmesh.ring.RingState;
 import io.kvmesh.ring.RingState.Phase;
@@ -19,8 +21,10 @@ import io.kvmesh.transport.PeerId;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.TreeSet;
 
 /**
  * States of the ring, and the messages about them, as {@code docs/formats/ring.md} describes them. Stateless, safe for
@@ -39,6 +43,8 @@ final class RingCodec {
     private static final int EVEN = 1;
     private static final int GOES_ON_ALONE = 2;
     private static final int CHANGING = 4;
+    /** A last section follows, which releases of wire protocol 5 skip. */
+    private static final int EPHEMERAL = 128;
 
     /** Marks the witness that stands for the tie-breaker. No setting accepts this name for a data centre or rack. */
     private static final String TIE_BREAKER = "(tie-breaker)";
@@ -163,7 +169,13 @@ final class RingCodec {
         }
         Attendance attendance = state.attendance();
         SortedMap<NodeId, Long> next = attendance.next();
+        List<NodeId> ephemeral = state.seats().values().stream()
+                .filter(seat -> seat.member().ephemeral())
+                .map(seat -> seat.member().node())
+                .toList();
+        boolean hasSection = !ephemeral.isEmpty() || !state.history().equals(RingHistory.NONE);
         writer.putByte((attendance.even() ? EVEN : 0)
+                | (hasSection ? EPHEMERAL : 0)
                 | (attendance.goesOnAlone() ? GOES_ON_ALONE : 0)
                 | (next == null ? 0 : CHANGING));
         putAway(writer, attendance.away());
@@ -171,6 +183,52 @@ final class RingCodec {
             putAway(writer, next);
         }
         writer.putLong(attendance.sinceMicros());
+        if (hasSection) {
+            writer.putInt(ephemeral.size());
+            ephemeral.forEach(node -> writer.putLong(node.value()));
+            putHistory(writer, state.history());
+        }
+    }
+
+    private static void putHistory(ByteWriter writer, RingHistory history) {
+        writer.putLong(history.originLineage());
+        putEpoch(writer, history.predecessor());
+        Loss loss = history.loss();
+        writer.putByte(loss == null ? 0 : 1);
+        if (loss != null) {
+            writer.putLong(loss.atMicros())
+                    .putInt(loss.lostMembers())
+                    .putInt(loss.members())
+                    .putInt(loss.emptied())
+                    .putInt(loss.weakened());
+        }
+    }
+
+    private static RingHistory readHistory(ByteReader reader) {
+        return new RingHistory(
+                reader.readLong(),
+                readEpoch(reader),
+                reader.readUnsignedByte() == 0
+                        ? null
+                        : new Loss(
+                                reader.readLong(),
+                                reader.readInt(),
+                                reader.readInt(),
+                                reader.readInt(),
+                                reader.readInt()));
+    }
+
+    private static List<Seat> readEphemeral(ByteReader reader, List<Seat> seats) {
+        Set<NodeId> ephemeral = new TreeSet<>();
+        for (int left = reader.readCount(Long.BYTES); left > 0; left--) {
+            ephemeral.add(new NodeId(reader.readLong()));
+        }
+        return seats.stream()
+                .map(seat -> new Seat(
+                        seat.member()
+                                .withEphemeral(ephemeral.contains(seat.member().node())),
+                        seat.standing()))
+                .toList();
     }
 
     private static void putAway(ByteWriter writer, SortedMap<NodeId, Long> away) {
@@ -186,12 +244,7 @@ final class RingCodec {
         return away;
     }
 
-    /** A state is the last part of its payload, so one of format 1 ends here. */
-    private static Attendance readAttendance(ByteReader reader) {
-        if (reader.remaining() == 0) {
-            return Attendance.UNSTATED;
-        }
-        int flags = reader.readUnsignedByte();
+    private static Attendance readAttendance(ByteReader reader, int flags) {
         return new Attendance(
                 readAway(reader),
                 (flags & CHANGING) == 0 ? null : readAway(reader),
@@ -224,8 +277,17 @@ final class RingCodec {
         if (phase == Phase.DISSOLVED) {
             return RingState.dissolved(epoch, foundedMicros, replication, reader.readLong());
         }
-        return new RingState(epoch, foundedMicros, phase, changeNumber, replication, seats)
-                .with(readAttendance(reader).withTieBreaker(row));
+        if (reader.remaining() == 0) {
+            // A state is the last part of its payload, so one of format 1 ends here.
+            return new RingState(epoch, foundedMicros, phase, changeNumber, replication, seats);
+        }
+        int flags = reader.readUnsignedByte();
+        Attendance attendance = readAttendance(reader, flags).withTieBreaker(row);
+        boolean hasSection = (flags & EPHEMERAL) != 0;
+        List<Seat> marked = hasSection ? readEphemeral(reader, seats) : seats;
+        return new RingState(epoch, foundedMicros, phase, changeNumber, replication, marked)
+                .with(attendance)
+                .with(hasSection ? readHistory(reader) : RingHistory.NONE);
     }
 
     private static Replication readReplication(ByteReader reader) {

@@ -47,6 +47,8 @@ final class RingPlanner {
     private final RingStore store;
     private final Paxos.Proposer proposer;
     private final Merging merging;
+    private final LossDetector losses;
+    private final Eviction eviction;
     private final RollCall rollCall;
     private final TieBreakerVoter tieBreaker;
     /** Members that this one was told to take out of the ring. */
@@ -68,6 +70,7 @@ final class RingPlanner {
             RingStore store,
             Paxos.Proposer proposer,
             Merging merging,
+            LossDetector losses,
             RollCall rollCall,
             TieBreakerVoter tieBreaker) {
         this.tieBreaker = tieBreaker;
@@ -79,6 +82,8 @@ final class RingPlanner {
         this.store = store;
         this.proposer = proposer;
         this.merging = merging;
+        this.losses = losses;
+        this.eviction = new Eviction(seams, roster, views, losses, tieBreaker);
     }
 
     /** Takes a member out of the ring of which somebody vouches that it is gone, as soon as it can be. */
@@ -94,6 +99,7 @@ final class RingPlanner {
      */
     void round(RingEpoch votedOn, @Nullable RingState accepted) {
         acceptedBefore = accepted;
+        eviction.round();
         tried = List.of();
         RingEpoch known = views.rings().epoch();
         boolean same = known.equals(latest);
@@ -141,6 +147,10 @@ final class RingPlanner {
         if (older != null) {
             LOG.info("An older ring was met, {}: this one, {}, gives way to it", older, state);
             propose(state, state.dissolvedInto(older));
+            return;
+        }
+        RingState evicting = eviction.proposal(state, candidates(state), this::isFeasible);
+        if (evicting != null && propose(state, evicting)) {
             return;
         }
         switch (state.phase()) {
@@ -215,7 +225,8 @@ final class RingPlanner {
         if (!tieBreaker.allowsForming(state, !candidates.isEmpty())) {
             return;
         }
-        if (candidates.size() + 1 < seeds.expectedMembers()) {
+        if (candidates.size() + 1 < seeds.expectedMembers()
+                || Founding.awaitsCandidates(roster, latest.equals(state.epoch()) ? roundsInState : 0)) {
             return;
         }
         List<RingMember> members = new ArrayList<>();
@@ -331,13 +342,18 @@ final class RingPlanner {
 
     private void proposeChange(RingState state, List<RingMember> joining, List<NodeId> leaving, List<NodeId> removed) {
         RingState next = state.changing(joining, leaving, removed);
-        RingChange change = changeTo(next);
-        if (!change.keepsQuorums()) {
-            LOG.warn("The ring cannot lose {} at once", leaving);
-        } else if (canEnd(change)
-                && next.holders().stream().anyMatch(node -> !next.attendance().misses(node))) {
+        if (isFeasible(next)) {
             propose(state, next);
+        } else if (!changeTo(next).keepsQuorums()) {
+            LOG.warn("The ring cannot lose {} at once", leaving);
         }
+    }
+
+    private boolean isFeasible(RingState next) {
+        RingChange change = changeTo(next);
+        return change.keepsQuorums()
+                && canEnd(change)
+                && next.holders().stream().anyMatch(node -> !next.attendance().misses(node));
     }
 
     private RingChange changeTo(RingState next) {
@@ -417,7 +433,9 @@ final class RingPlanner {
             return;
         }
         // Who is gone for good answers nobody who goes by the old ring.
-        if (change.isKnownToQuorums(node -> knows(node, state) || (condemned.contains(node) && !isAlive(node)))) {
+        if (change.isKnownToQuorums(node -> knows(node, state)
+                || eviction.isWrittenOff(state, node)
+                || (condemned.contains(node) && !isAlive(node)))) {
             propose(state, state.finished());
         }
     }
@@ -430,7 +448,7 @@ final class RingPlanner {
     }
 
     private boolean isAlive(NodeId node) {
-        return node.equals(self()) || roster.state(node) == MemberState.ALIVE;
+        return losses.isPresent(node);
     }
 
     /**
@@ -499,9 +517,7 @@ final class RingPlanner {
             if (voter.equals(seams.self().node())) {
                 return true;
             }
-            if (roster.state(voter) == MemberState.ALIVE
-                    && !merging.isGone(voter)
-                    && seams.messenger().hasSession(voter)) {
+            if (isAlive(voter) && !merging.isGone(voter) && seams.messenger().hasSession(voter)) {
                 return false;
             }
         }

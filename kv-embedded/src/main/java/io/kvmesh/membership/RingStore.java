@@ -9,6 +9,7 @@ import io.kvmesh.membership.MemberRecords.SavedRing;
 import io.kvmesh.metadata.NodeStoreException;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
+import io.kvmesh.ring.Loss;
 import io.kvmesh.ring.RingChange;
 import io.kvmesh.ring.RingState;
 import io.kvmesh.ring.RingState.Phase;
@@ -139,6 +140,19 @@ final class RingStore {
     /** Takes a dataless member to another ring, see {@link RingFollower}. Returns false if that cannot be stored. */
     boolean follow(RingState other) {
         return take(state(), other, views.rings().then(other), false);
+    }
+
+    /**
+     * Leaves a ring without a majority for another one, see {@link Succession}. Nothing is dropped before the other
+     * ring has it, since this member may be the last one that has a write.
+     *
+     * @return false if that is not possible now
+     */
+    boolean continueIn(RingState other) {
+        return seams.listener().mayLeaveState()
+                && (other.standing(seams.self().node()) == null
+                        || seams.listener().onGaining(new BitSet()))
+                && take(state(), other, views.rings().then(other), true);
     }
 
     private boolean take(@Nullable RingState known, RingState next, RingViews rings, boolean moves) {
@@ -327,6 +341,10 @@ final class RingStore {
     }
 
     private void logChange(@Nullable RingState known, RingState next) {
+        Loss loss = next.history().loss();
+        if (loss != null && known != null && !loss.equals(known.history().loss())) {
+            LOG.warn("Members were lost: {}", loss.describe(seams.partitioner().partitions()));
+        }
         if (known != null && !known.attendance().away().equals(next.attendance().away())) {
             LOG.info(
                     "By state {} these members are away, and count for no quorum: {}",

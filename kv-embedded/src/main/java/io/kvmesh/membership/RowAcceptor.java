@@ -149,11 +149,11 @@ final class RowAcceptor {
         boolean isIntact = read != null && !history.isRolledBack(read);
         HandOver wanted = handOver;
         handOver = null;
-        if (state == null || state.standing(self()) == null) {
+        if (state != null && read != null && isIntact && wanted != null && allows(wanted, read, state)) {
+            write(stored, read.handedOver(self(), wanted.lineage()), wanted.won());
+        } else if (state == null || state.standing(self()) == null) {
             request = null;
             finish(isIntact ? read : null, HEARTBEAT_NANOS);
-        } else if (read != null && isIntact && wanted != null && allows(wanted, read, state)) {
-            write(stored, read.handedOver(self(), wanted.lineage()), wanted.won());
         } else if (read != null && isIntact && read.belongsTo(state)) {
             update(stored, read.writtenBy(self(), state), state, nowNanos() - askedNanos);
         } else if (read != null && isIntact && !history.isAbandoned()) {
@@ -171,10 +171,21 @@ final class RowAcceptor {
     }
 
     private boolean allows(HandOver wanted, TieBreakerRow read, RingState state) {
+        // The other side may have taken in members of which this one has never heard.
+        boolean isLeftToSurvivors = read.belongsTo(state)
+                && wanted.lost().stream().allMatch(history::isSilent)
+                && read.heartbeats().keySet().stream()
+                        .allMatch(node -> state.standing(node) != null || history.isSilent(node));
         // The outcome of an earlier attempt may have been unknown.
         return wanted.from().equals(state.epoch())
                 && (read.isHandedOverBy(self())
-                        || (hasVote(read, state) && wanted.lost().stream().allMatch(history::isSilent)));
+                        || isLeftToSurvivors
+                        || (state.standing(self()) == null && history.isAbandoned()));
+    }
+
+    /** Whether the row belongs to this ring, and a member has stopped writing it. */
+    boolean isSilent(NodeId node, RingState state) {
+        return row != null && row.belongsTo(state) && history.isSilent(node);
     }
 
     private void update(@Nullable Row stored, TieBreakerRow next, RingState state, long readNanos) {

@@ -82,9 +82,8 @@ final class TieBreakerVoter {
     }
 
     /**
-     * Tries once to give the row to a new ring that goes on without a majority of this one. That needs a row that has a
-     * vote in this state, and to which the lost members have stopped writing. So only one minority succeeds, and none
-     * while the other members reach the database.
+     * Tries once to give the row to a new ring that goes on without a majority of this one. That needs a row which only
+     * the survivors still write. So only one minority succeeds, and none while the other members reach the database.
      *
      * @param won run on the control thread if the row belongs to the new lineage
      */
@@ -92,6 +91,11 @@ final class TieBreakerVoter {
         if (acceptor != null) {
             acceptor.handOver(new RowAcceptor.HandOver(state.epoch(), List.copyOf(lost), lineage, won));
         }
+    }
+
+    /** Whether a member may still serve behind a network partition, for all that a required tie-breaker tells. */
+    boolean mayStillRun(NodeId node, RingState state) {
+        return isRequired(state) && (acceptor == null || !acceptor.isSilent(node, state));
     }
 
     /** Takes a request of the proposer if it is addressed to the row, and returns whether it was. */

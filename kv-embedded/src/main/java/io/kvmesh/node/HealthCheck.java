@@ -148,6 +148,7 @@ final class HealthCheck {
                     .ifPresent(warnings::add);
             // A planned stop needs no vote of the tie-breaker.
             mesh.tieBreakerProblem().ifPresent(warnings::add);
+            mesh.readiness().recentLoss().ifPresent(warnings::add);
         }
         return health(warnings);
     }

@@ -91,6 +91,9 @@ final class Mesh implements Membership.Listener {
     /** How long the opening waits until a member that was away counts again. Later that goes on in the background. */
     private static final long RETURN_NANOS = TimeUnit.SECONDS.toNanos(10);
 
+    /** Each rollout of ephemeral members leaves dead ones, which are listed and dialled until they are forgotten. */
+    private static final long FORGET_PODS_NANOS = TimeUnit.MINUTES.toNanos(10);
+
     private static final long HINTS_CLOSE_NANOS = TimeUnit.SECONDS.toNanos(5);
 
     private final KvConfig config;
@@ -115,6 +118,7 @@ final class Mesh implements Membership.Listener {
     private final Admission admission;
     private final SeedDiscovery discovery;
     private final CertificateWatch certificate;
+    private final Readiness readiness;
     private final Signal returned = new Signal();
     private final DirectoryHistory directoryHistory;
     /** Whether the last view was of a merging member. Used on the control lane only. */
@@ -145,6 +149,7 @@ final class Mesh implements Membership.Listener {
         this.environment = environment;
         this.fence = replica.fence();
         this.certificate = CertificateWatch.ofMesh(config, environment.clock());
+        this.readiness = new Readiness(config, environment, this::view);
         RandomSource random = environment.random().split();
         this.engineNode = engine.nodeId();
         PeerId self = new PeerId(engine.nodeId(), engine.generation());
@@ -158,9 +163,7 @@ final class Mesh implements Membership.Listener {
                 limits(config),
                 admission);
         membership = new Membership(
-                GossipConfig.of(config.gossipInterval().toNanos(), config.suspicionThreshold())
-                        .removingAfter(config.removeAfter().toNanos())
-                        .goingOnAloneAfter(config.goOnAloneAfter()),
+                gossipConfig(config),
                 self,
                 new Partitioner(config.partitions()),
                 Replication.of(config),
@@ -282,11 +285,16 @@ final class Mesh implements Membership.Listener {
         return certificate;
     }
 
+    Readiness readiness() {
+        return readiness;
+    }
+
     PeerMessenger messenger() {
         return messenger;
     }
 
     void leaveRing() {
+        readiness.onLeave();
         handoff.leave();
         membership.leaveRing();
     }
@@ -399,6 +407,7 @@ final class Mesh implements Membership.Listener {
             // So that the other member can be closed as soon as this one is open.
             await(returned, Math.min(RETURN_NANOS, config.joinTimeout().toNanos()));
         }
+        readiness.await();
     }
 
     /** Whether this member is away, and one that counts is there to bring it what it missed. */
@@ -577,6 +586,7 @@ final class Mesh implements Membership.Listener {
             returned.fire();
         }
         admission.onView(view);
+        readiness.onView();
     }
 
     @Override
@@ -613,6 +623,7 @@ final class Mesh implements Membership.Listener {
         String merging = view().isMerging() ? "merging into another ring: " : "";
         return Stream.of(
                         worst,
+                        readiness.problem(),
                         rebuild.progress(),
                         bootstrap.progress(),
                         givingUp.progress().map(merging::concat),
@@ -707,6 +718,13 @@ final class Mesh implements Membership.Listener {
         } finally {
             left.fire();
         }
+    }
+
+    private static GossipConfig gossipConfig(KvConfig config) {
+        return GossipConfig.of(config.gossipInterval().toNanos(), config.suspicionThreshold())
+                .removingAfter(config.removeAfter().toNanos())
+                .forgettingAfter(config.ephemeral() ? FORGET_PODS_NANOS : GossipConfig.FORGET_AFTER_NANOS)
+                .goingOnAloneAfter(config.goOnAloneAfter());
     }
 
     private static MessengerLimits limits(KvConfig config) {

@@ -73,6 +73,11 @@ public record Attendance(
         return new Attendance(away, null, sinceMicros, even, goesOnAlone, tieBreaker);
     }
 
+    /** In a successor of the ring all survivors count, and they may differ in what they have. */
+    Attendance restarted() {
+        return new Attendance(new TreeMap<>(), null, sinceMicros, false, goesOnAlone, tieBreaker);
+    }
+
     /** After members have joined or left a ring that had so many with keys. */
     Attendance among(Set<NodeId> seated, int holdersBefore) {
         TreeMap<NodeId, Long> left = new TreeMap<>(away);

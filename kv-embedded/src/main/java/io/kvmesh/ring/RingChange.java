@@ -68,6 +68,9 @@ public final class RingChange {
         if (!before.replicasOf(partition).contains(node)) {
             return true;
         }
+        if (!removed.isEmpty() && losesCopiesUnattended(partition)) {
+            return true;
+        }
         if (!removed.isEmpty()
                 || after.replicasOf(partition).size()
                         >= before.replicasOf(partition).size()) {
@@ -76,6 +79,17 @@ public final class RingChange {
         Counted counted = countedWith(partition, node);
         return counted.old().size() % 2 == 0
                 && counted.next().size() < counted.old().size();
+    }
+
+    /**
+     * Whether ephemeral members shrink to three or more replicas, whose quorum could miss the one survivor that has a
+     * write. Members of wire protocol 5 are never ephemeral, and would not know that they are to fetch.
+     */
+    private boolean losesCopiesUnattended(int partition) {
+        int copies = after.replicasOf(partition).size();
+        return copies > 2
+                && copies < before.replicasOf(partition).size()
+                && after.membersByNode().values().stream().allMatch(RingMember::ephemeral);
     }
 
     /** All who {@linkplain #fetches fetch} a partition. */
@@ -112,7 +126,7 @@ public final class RingChange {
             return away.stream().allMatch(isAvailable) ? away : null;
         }
         NodeId displaced = displacedBy(old, counted.next(), gainer);
-        if (displaced != null && isAvailable.test(displaced)) {
+        if (displaced != null && !removed.contains(displaced) && isAvailable.test(displaced)) {
             return List.of(displaced);
         }
         List<NodeId> left = left(old);

@@ -12,8 +12,10 @@ import java.util.List;
  * @param rack what it shares with neighbours that may fail together with it; racks of two data centres are different
  *     ones, also if they have the same name
  * @param tokens its positions on the ring, none if it holds nothing
+ * @param ephemeral whether its directory is lost with its process, so that the ring may remove it without an operator
  */
-public record RingMember(NodeId node, double weight, String dataCenter, String rack, List<Token> tokens) {
+public record RingMember(
+        NodeId node, double weight, String dataCenter, String rack, List<Token> tokens, boolean ephemeral) {
     public static final String DATA_CENTER_DEFAULT = KvConfig.DATA_CENTER_DEFAULT;
     public static final String RACK_DEFAULT = KvConfig.RACK_DEFAULT;
     public static final double WEIGHT_DEFAULT = 1.0;
@@ -30,6 +32,11 @@ public record RingMember(NodeId node, double weight, String dataCenter, String r
         tokens = List.copyOf(tokens);
     }
 
+    /** A member that keeps its directory. */
+    public RingMember(NodeId node, double weight, String dataCenter, String rack, List<Token> tokens) {
+        this(node, weight, dataCenter, rack, tokens, false);
+    }
+
     /** A member of the usual weight, where there is one data centre with one rack. */
     public static RingMember of(NodeId node, List<Token> tokens) {
         return new RingMember(node, WEIGHT_DEFAULT, DATA_CENTER_DEFAULT, RACK_DEFAULT, tokens);
@@ -41,6 +48,10 @@ public record RingMember(NodeId node, double weight, String dataCenter, String r
     }
 
     public RingMember withTokens(List<Token> others) {
-        return new RingMember(node, weight, dataCenter, rack, others);
+        return new RingMember(node, weight, dataCenter, rack, others, ephemeral);
+    }
+
+    public RingMember withEphemeral(boolean value) {
+        return new RingMember(node, weight, dataCenter, rack, tokens, value);
     }
 }

@@ -30,6 +30,9 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Two rings that were founded apart and meet become one: the younger one ends with {@link Phase#DISSOLVED}, and its
  * members take what they have into the older one.
+ *
+ * <p>When a ring of ephemeral members loses its majority, the survivors go on in a {@linkplain #successor successor},
+ * which is a younger ring with another lineage.
  */
 public final class RingState {
     /** How far the ring has come. The codes are part of the stored and sent format. */
@@ -88,6 +91,7 @@ public final class RingState {
     private final SortedMap<NodeId, Seat> seats;
     private final long successorLineage;
     private final Attendance attendance;
+    private final RingHistory history;
 
     /**
      * A state of a ring that stands.
@@ -102,7 +106,7 @@ public final class RingState {
             long changeNumber,
             Replication replication,
             Collection<Seat> seats) {
-        this(epoch, foundedMicros, phase, changeNumber, replication, seats, 0, Attendance.UNSTATED);
+        this(epoch, foundedMicros, phase, changeNumber, replication, seats, 0, Attendance.UNSTATED, RingHistory.NONE);
         Invariants.check(phase != Phase.DISSOLVED, "a ring is dissolved into another one");
     }
 
@@ -114,7 +118,8 @@ public final class RingState {
             Replication replication,
             Collection<Seat> seats,
             long successorLineage,
-            Attendance attendance) {
+            Attendance attendance,
+            RingHistory history) {
         Invariants.check(epoch.number() > 0, "a state of the ring has a number above 0");
         this.epoch = epoch;
         this.foundedMicros = foundedMicros;
@@ -126,6 +131,7 @@ public final class RingState {
         this.seats = Collections.unmodifiableSortedMap(sorted);
         this.successorLineage = successorLineage;
         this.attendance = attendance;
+        this.history = history;
     }
 
     /** The last state of a ring that gave way to another one. */
@@ -139,7 +145,8 @@ public final class RingState {
                 replication,
                 List.of(),
                 successorLineage,
-                Attendance.UNSTATED);
+                Attendance.UNSTATED,
+                RingHistory.NONE);
     }
 
     /** The first state of a ring, in which its founder waits for others. */
@@ -234,7 +241,55 @@ public final class RingState {
     /** The same state with another attendance. */
     public RingState with(Attendance other) {
         return new RingState(
-                epoch, foundedMicros, phase, changeNumber, replication, seats.values(), successorLineage, other);
+                epoch,
+                foundedMicros,
+                phase,
+                changeNumber,
+                replication,
+                seats.values(),
+                successorLineage,
+                other,
+                history);
+    }
+
+    public RingHistory history() {
+        return history;
+    }
+
+    /** The same state with another history. */
+    public RingState with(RingHistory other) {
+        return new RingState(
+                epoch,
+                foundedMicros,
+                phase,
+                changeNumber,
+                replication,
+                seats.values(),
+                successorLineage,
+                attendance,
+                other);
+    }
+
+    /** The lineage that this ring shares with its predecessors, its successors and theirs. */
+    public long originLineage() {
+        return history.originLineage() == 0 ? epoch.lineage() : history.originLineage();
+    }
+
+    /** Whether the ring serves, and all its members are ephemeral. */
+    public boolean isEphemeral() {
+        return isServing()
+                && seats.values().stream().allMatch(seat -> seat.member().ephemeral());
+    }
+
+    /** The next state, which differs in which members are ephemeral. */
+    public RingState marked(Predicate<NodeId> isEphemeral) {
+        Invariants.check(phase == Phase.STEADY, "members are marked in a steady ring");
+        return next(
+                phase,
+                changeNumber,
+                seated(oldMembers().stream()
+                        .map(member -> member.withEphemeral(isEphemeral.test(member.node())))
+                        .toList()));
     }
 
     /** The next state, which differs in who counts. */
@@ -376,13 +431,41 @@ public final class RingState {
         return dissolved(last, foundedMicros, replication, older.epoch.lineage());
     }
 
+    /**
+     * The first state of a ring that takes the place of this one without its majority. It begins with the removal of
+     * the lost members, so the survivors keep their data and fetch the rest from each other.
+     *
+     * <p>The successor counts as younger by a microsecond for each lost member. So it gives way to this ring if that
+     * still has a majority elsewhere, and to a successor with more survivors, but not to a ring of empty newcomers.
+     *
+     * @param members the members from which keys are read under this state, or a founder if none of these is left
+     */
+    public RingState successor(
+            long lineage, Collection<RingMember> members, Predicate<NodeId> survives, @Nullable Loss loss) {
+        List<Seat> kept = members.stream()
+                .map(member -> new Seat(member, survives.test(member.node()) ? Standing.MEMBER : Standing.REMOVED))
+                .toList();
+        long number = epoch.number() + 1;
+        return new RingState(
+                new RingEpoch(lineage, number),
+                foundedMicros + Math.max(1, loss == null ? 0 : loss.lostMembers()),
+                Phase.STREAMING,
+                number,
+                replication,
+                kept,
+                0,
+                attendance.restarted(),
+                new RingHistory(originLineage(), epoch, loss));
+    }
+
     private static List<Seat> seated(List<RingMember> members) {
         return members.stream().map(member -> new Seat(member, Standing.MEMBER)).toList();
     }
 
     private RingState next(Phase newPhase, long newChangeNumber, Collection<Seat> newSeats) {
         RingEpoch next = new RingEpoch(epoch.lineage(), epoch.number() + 1);
-        return new RingState(next, foundedMicros, newPhase, newChangeNumber, replication, newSeats, 0, attendance);
+        return new RingState(
+                next, foundedMicros, newPhase, newChangeNumber, replication, newSeats, 0, attendance, history);
     }
 
     @Override

@@ -192,6 +192,11 @@ public final class PeerMessenger implements Messenger, PeerSessions, AutoCloseab
     }
 
     @Override
+    public int addressCount(PeerAddress seed) {
+        return transport.addressCount(seed);
+    }
+
+    @Override
     public void checkAnswers(NodeId peer) {
         onControl(of -> of.checkAnswers(peer));
     }

@@ -14,6 +14,11 @@ public interface PeerSessions {
     /** Ends the hellos of {@link #connect(PeerAddress)}. A session that was agreed stays. */
     default void stopConnecting(PeerAddress address) {}
 
+    /** See {@link Transport#addressCount}. */
+    default int addressCount(PeerAddress seed) {
+        return 1;
+    }
+
     /** Says hello to a known member, again and again, until a session with this generation or a later one is agreed. */
     void connect(PeerId peer, PeerAddress address);
 

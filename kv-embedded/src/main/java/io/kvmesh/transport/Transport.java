@@ -45,6 +45,11 @@ public interface Transport extends AutoCloseable {
      */
     void redial(PeerAddress address);
 
+    /** How many addresses the host of a seed had when it was last looked up; 1 if it is no name. */
+    default int addressCount(PeerAddress seed) {
+        return 1;
+    }
+
     /** Host names that had no address when they were last looked up. */
     List<String> unknownHosts();
 

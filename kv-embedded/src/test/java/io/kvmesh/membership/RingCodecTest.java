@@ -9,6 +9,7 @@ import io.kvmesh.membership.Paxos.Ballot;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.ring.Attendance;
+import io.kvmesh.ring.Loss;
 import io.kvmesh.ring.Replication;
 import io.kvmesh.ring.RingMember;
 import io.kvmesh.ring.RingState;
@@ -50,6 +51,11 @@ class RingCodecTest {
             CHANGING.dissolvedInto(RingState.forming(0x66, 5, Replication.of(3), member(ANN, "east", "r1", 1)));
     private static final RingState RETURNING = CHANGING.cancelled()
             .attended(new Attendance(new TreeMap<>(Map.of(ANN.node(), 4L)), new TreeMap<>(), 17, true, false, null));
+    private static final RingState SUCCESSOR = CHANGING.successor(
+            0x88,
+            List.of(member(ANN, "east", "r1", 1, 2).withEphemeral(true), member(BOB, "west", "r2", 2, 3)),
+            ANN.node()::equals,
+            new Loss(17, 1, 2, 3, 4));
     private static final RingMessage PROMISE = new RingMessage(
             RingMessage.Kind.PROMISE, CHANGING.epoch(), new Ballot(4, ANN), new Ballot(2, BOB), CHANGING);
     private static final RingMessage ASK = RingMessage.ask(new RingEpoch(0x77, 12));
@@ -60,6 +66,7 @@ class RingCodecTest {
         assertSame(RingCodec.decodeState(RingCodec.encode(CHANGING)), CHANGING);
         assertSame(RingCodec.decodeState(RingCodec.encode(DISSOLVED)), DISSOLVED);
         assertSame(RingCodec.decodeState(RingCodec.encode(RETURNING)), RETURNING);
+        assertSame(RingCodec.decodeState(RingCodec.encode(SUCCESSOR)), SUCCESSOR);
         RingMessage promise = RingCodec.decodeMessage(new ByteReader(RingCodec.encode(PROMISE)));
         assertThat(promise.kind()).isEqualTo(PROMISE.kind());
         assertThat(promise.ballot()).isEqualTo(PROMISE.ballot());
@@ -100,6 +107,8 @@ class RingCodecTest {
                 RingCodec.encode(PROMISE),
                 "returning",
                 RingCodec.encode(RETURNING),
+                "successor",
+                RingCodec.encode(SUCCESSOR),
                 "ask",
                 RingCodec.encode(ASK)));
         HexFormat hex = HexFormat.of();
@@ -186,6 +195,7 @@ class RingCodecTest {
 
     private static void assertSame(RingState read, RingState expected) {
         assertThat(read.attendance()).isEqualTo(expected.attendance());
+        assertThat(read.history()).isEqualTo(expected.history());
         assertThat(read.epoch()).isEqualTo(expected.epoch());
         assertThat(read.foundedMicros()).isEqualTo(expected.foundedMicros());
         assertThat(read.phase()).isEqualTo(expected.phase());

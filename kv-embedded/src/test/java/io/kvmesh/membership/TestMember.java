@@ -232,6 +232,11 @@ final class TestMember implements Messenger, PeerSessions, Clock, Scheduler, Mem
         }
     }
 
+    @Override
+    public int addressCount(PeerAddress seed) {
+        return seed.equals(TestMesh.NAME) ? mesh.named.size() : 1;
+    }
+
     /** Nothing is asked here that could stay unanswered. */
     @Override
     public void checkAnswers(NodeId peer) {}
@@ -246,8 +251,11 @@ final class TestMember implements Messenger, PeerSessions, Clock, Scheduler, Mem
         if (hellos.getOrDefault(address.toString(), 0L) != number) {
             return;
         }
-        int to = Integer.parseInt(address.host().substring(address.host().lastIndexOf('.') + 1));
-        mesh.deliver(this, to, null, target -> target.onHello(id, address, true));
+        List<Integer> targets = address.equals(TestMesh.NAME)
+                ? mesh.named.stream().filter(other -> other != index).toList()
+                : List.of(
+                        Integer.parseInt(address.host().substring(address.host().lastIndexOf('.') + 1)));
+        targets.forEach(to -> mesh.deliver(this, to, null, target -> target.onHello(id, address, true)));
         schedule(Lane.CONTROL, HELLO_INTERVAL_NANOS, () -> sayHello(address, number));
     }
 
@@ -261,6 +269,9 @@ final class TestMember implements Messenger, PeerSessions, Clock, Scheduler, Mem
         if (wantsAnswer) {
             mesh.deliver(this, sender, null, target -> target.onHello(id, asked, false));
         } else {
+            if (asked.equals(TestMesh.NAME)) {
+                offer(Lane.CONTROL, () -> membership.onFound(asked, from.node()));
+            }
             hellos.remove(asked.toString());
             hellos.remove(TestMesh.address(sender).toString());
         }

@@ -31,6 +31,7 @@ public final class TestMesh {
     static final long SECOND = 1_000_000_000L;
     static final long MILLI = 1_000_000L;
     static final int VNODES = 16;
+    static final PeerAddress NAME = new PeerAddress("pods", 7000);
 
     final RandomSource random;
     final TreeMap<Integer, TestMember> members = new TreeMap<>();
@@ -47,6 +48,9 @@ public final class TestMesh {
     Replication replication = Replication.of(3);
     /** Where each member is, by its index. */
     IntFunction<Place> place = index -> Place.of(vnodes);
+
+    /** The members for whose addresses {@link #NAME} stands. */
+    List<Integer> named = List.of();
 
     LinkRule cut = (from, to, verb) -> false;
 

@@ -56,6 +56,28 @@ class RingChangeTest {
         assertThat(sources(change, DAN, CAY, BOB)).isNull();
     }
 
+    /** It may run in another ring by now, and then refuses requests of this one. */
+    @Test
+    void aRemovedMemberIsNoSourceAlsoIfItIsAlive() {
+        RingChange change = new RingChange(ring(3, ANN, BOB, CAY), ring(3, ANN, BOB, DAN), Set.of(CAY));
+        assertThat(sources(change, DAN)).containsExactly(ANN, BOB);
+    }
+
+    /** A write may be on Ann and the two that are lost, and Bob and Cay are a quorum afterwards. */
+    @Test
+    void ephemeralSurvivorsOfFiveReplicasFetchFromEachOther() {
+        Ring before = ring(5, ANN, BOB, CAY, DAN, EVE);
+        Ring after = ring(5, ANN, BOB, CAY);
+        List<RingMember> ephemeral = after.membersByNode().values().stream()
+                .map(member -> member.withEphemeral(true))
+                .toList();
+        RingChange change =
+                new RingChange(before, Ring.of(after.partitioner(), after.replication(), ephemeral), Set.of(DAN, EVE));
+        assertThat(change.gainers()).containsExactly(ANN, BOB, CAY);
+        assertThat(sources(change, BOB)).containsExactly(ANN, CAY);
+        assertThat(new RingChange(before, after, Set.of(DAN, EVE)).gainers()).isEmpty();
+    }
+
     /** A third one may have left that acknowledged a write with one of them only. */
     @Test
     void aThirdReplicaFetchesFromBothWhereTheseAreAll() {

@@ -88,6 +88,12 @@ final class HostNames {
         }
     }
 
+    /** How many addresses were last found for a name; 1 for any other host. */
+    int addressCount(String host) {
+        Name name = names.get(host);
+        return name == null ? 1 : name.addressCount();
+    }
+
     /** Names that had no address when they were last looked up, in alphabetical order. */
     List<String> unknown() {
         return names.values().stream()
@@ -108,6 +114,10 @@ final class HostNames {
 
         Name(String host) {
             this.host = host;
+        }
+
+        synchronized int addressCount() {
+            return addresses.size();
         }
 
         synchronized boolean isUnknown() {

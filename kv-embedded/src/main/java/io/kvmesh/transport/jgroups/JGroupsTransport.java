@@ -277,6 +277,11 @@ public final class JGroupsTransport implements Transport {
     }
 
     @Override
+    public int addressCount(PeerAddress seed) {
+        return names.addressCount(seed.host());
+    }
+
+    @Override
     public List<String> unknownHosts() {
         return names.unknown();
     }

@@ -1,0 +1,102 @@
+package io.kvmesh.node;
+
+import io.kvmesh.api.KvConfig;
+import io.kvmesh.api.StoreException;
+import io.kvmesh.membership.ClusterView;
+import io.kvmesh.ring.Loss;
+import io.kvmesh.ring.RingState;
+import io.kvmesh.runtime.Signal;
+import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
+
+/**
+ * Tells whether an ephemeral member holds its share of the keys, and what its ring has lost. A rollout that went on
+ * earlier would stop old pods faster than data moves. Safe for any thread.
+ */
+final class Readiness {
+    /** {@link io.kvmesh.api.Health#ready} recognises the problem by this beginning. */
+    private static final String NOT_READY = "not ready: ";
+
+    private static final long LOSS_SHOWN_MICROS = TimeUnit.MINUTES.toMicros(10);
+
+    private final KvConfig config;
+    private final Environment environment;
+    private final Supplier<ClusterView> view;
+    private final Signal ready = new Signal();
+    private volatile boolean wantsShare;
+
+    Readiness(KvConfig config, Environment environment, Supplier<ClusterView> view) {
+        this.config = config;
+        this.environment = environment;
+        this.view = view;
+        this.wantsShare = config.ephemeral() && !config.dataless();
+    }
+
+    /** An operator lets this member leave the ring. It goes on as a client, which needs no share. */
+    void onLeave() {
+        wantsShare = false;
+    }
+
+    /** To be called for each new view. */
+    void onView() {
+        if (!ready.isFired() && problem().isEmpty()) {
+            ready.fire();
+        }
+    }
+
+    /**
+     * Returns when this member is ready. The time that partitions take to move does not count against the timeout.
+     *
+     * @throws StoreException if the ring has not moved on for {@code joinTimeout}
+     */
+    void await() {
+        for (ClusterView before = view.get(); wantsShare && !awaitOnce(); before = view.get()) {
+            ClusterView now = view.get();
+            RingState ring = now.ringState();
+            boolean isMoving =
+                    ring != null && ring.isChanging() && ring.voters().stream().allMatch(now::isAlive);
+            if (!isMoving && now.epoch().equals(before.epoch())) {
+                throw new StoreException("this member has not got its share of the keys within "
+                        + config.joinTimeout().toMillis() + " ms; " + now.servingCount() + " of the "
+                        + now.ring().members().size() + " members of its ring are alive. Start the others, or take"
+                        + " them out with Admin.removeMember.");
+            }
+        }
+    }
+
+    private boolean awaitOnce() {
+        try {
+            return environment
+                    .blocking()
+                    .await(
+                            ready,
+                            environment.clock().monotonicNanos()
+                                    + config.joinTimeout().toNanos());
+        } catch (InterruptedException e) {
+            throw new StoreException("interrupted while waiting for this member's share of the keys", e);
+        }
+    }
+
+    /** Why this member is not ready; empty if it is. */
+    Optional<String> problem() {
+        ClusterView current = view.get();
+        RingState ring = current.ringState();
+        boolean hasShare = ring != null
+                && ring.isServing()
+                && ring.standing(current.self()) == RingState.Standing.MEMBER
+                && !ring.attendance().away().containsKey(current.self());
+        return hasShare || !wantsShare
+                ? Optional.empty()
+                : Optional.of(NOT_READY + "this member does not hold its share of the keys yet");
+    }
+
+    /** What the ring has lost in the last minutes; empty if nothing. */
+    Optional<String> recentLoss() {
+        RingState ring = view.get().ringState();
+        Loss loss = ring == null ? null : ring.history().loss();
+        return loss != null && environment.clock().wallMicros() - loss.atMicros() < LOSS_SHOWN_MICROS
+                ? Optional.of(loss.describe(config.partitions()))
+                : Optional.empty();
+    }
+}
