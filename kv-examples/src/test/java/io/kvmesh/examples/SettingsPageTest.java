@@ -2,90 +2,72 @@ package io.kvmesh.examples;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.KvSettings;
 import io.kvmesh.api.MapSpec;
+import io.kvmesh.api.Setting;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
-import java.util.Locale;
-import java.util.Map;
-import java.util.Optional;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-/** Makes docs/settings.md of the Javadoc of the settings, and of the values that a configuration has without them. */
+/** Makes docs/settings.md of the Javadoc of the settings, and of their table. */
 class SettingsPageTest {
     private static final Path PAGE = Path.of("../docs/settings.md");
     private static final Path API = Path.of("../kv-embedded/src/main/java/io/kvmesh/api");
     private static final Pattern SETTING =
             Pattern.compile("/\\*\\*((?:[^*]++|\\*(?!/))*+)\\*/\\s+public (?:B|MapSpec<K, V>) (\\w+)\\((.*?)\\) \\{");
 
-    /** The getters of those settings that have none of their own name. */
-    private static final Map<String, List<String>> GETTERS = Map.of(
-            "directory",
-            List.of(),
-            "bind",
-            List.of("bindHost"),
-            "advertise",
-            List.of("advertisedHost"),
-            "consistency",
-            List.of("readConsistency", "writeConsistency"),
-            "inFlightPerPeerMax",
-            List.of("inFlightPerPeerMax", "inFlightBytesPerPeerMax"),
-            "register",
-            List.of("registeredTypes"),
-            "httpTls",
-            List.of("http"),
-            "httpToken",
-            List.of("http"),
-            "httpLimits",
-            List.of(),
-            "alertLimits",
-            List.of());
+    private static final String HEAD = """
+            # Settings
 
-    /** Settings whose default follows from something else. */
-    private static final Map<String, String> DERIVED = Map.of(
-            "httpLimits",
-            "`HttpLimits.DEFAULT`",
-            "alertLimits",
-            "`AlertLimits.DEFAULT`",
-            "expectMembers",
-            "by the seeds",
-            "speculativeDelay",
-            "by the last reads",
-            "goOnAloneAfter",
-            span(KvConfig.GO_ON_ALONE_AFTER_DEFAULT));
+            <!-- SettingsPageTest makes this page. Change the Javadoc or the table in api/Settings.java instead. -->
+
+            A setting is a method of `KvStore.builder()`, a name for `properties(...)`, and a variable for
+            `environment()`. [`kv serve`](cli.md#serve) takes the same names. The last call wins. `open` checks all
+            settings, and names every fault.
+
+            The smallest safe member on a real network, with a secret from `openssl rand -base64 32`:
+
+            ```properties
+            cluster=shop
+            seeds=shop-mesh:7800
+            shared-secret-file=/run/secrets/kvmesh
+            ephemeral=true
+            ```
+
+            ## As text
+
+            | part | forms |
+            |---|---|
+            | name | `gc-grace`, `gcGrace`, `GC_GRACE` or `kvmesh.gc-grace` |
+            | variable | `KVMESH_GC_GRACE`. Those that Kubernetes defines for a Service are ignored |
+            | duration | `500ms`, `30s`, `5m`, `1h30m`, `10d`, `PT30S` or `0`. Other numbers need a unit |
+            | size | `4096`, `512KiB`, `1.5GiB`. `64MB`, `64Mi` and `64m` all mean 64 MiB |
+            | boolean | `true`, `yes`, `on`, `1`; `false`, `no`, `off`, `0` |
+            | port without a host | a port of `127.0.0.1` |
+            | empty value | sets nothing. An empty secret or path is a fault |
+
+            An unknown name is refused with the nearest known one. Secrets appear in no error and no `toString()`.
+            `Setting.all()` returns this table to frameworks.
+
+            | name | type | default | rule | meaning |
+            |---|---|---|---|---|
+            """;
 
     @Test
-    void thePageHasEverySettingAsTheCodeHasIt() throws Exception {
+    void thePageHasEverySettingAsTheCodeHasIt() throws IOException {
         List<MatchResult> ofStore = settingsOf("KvSettings");
         assertThat(ofStore)
                 .hasSameSizeAs(Stream.of(KvSettings.class.getMethods())
                         .filter(method -> method.getReturnType() == KvSettings.class)
                         .toList());
-        StringBuilder page = new StringBuilder("""
-                # Settings
-
-                <!-- SettingsPageTest makes this page. Change the Javadoc instead. -->
-
-                ## Of a store
-
-                These are methods of `KvStore.builder()`. Sizes are in bytes. `open` checks all, and names every fault.
-
-                | setting | default |
-                |---|---|
-                """);
-        for (String name :
-                ofStore.stream().map(setting -> setting.group(2)).distinct().toList()) {
-            page.append("| [`%s`](#%s) | %s |".formatted(name, name.toLowerCase(Locale.ROOT), defaultOf(name)))
-                    .append('\n');
-        }
+        StringBuilder page = new StringBuilder(HEAD);
+        Setting.all().forEach(setting -> page.append(rowOf(setting)));
+        page.append("\n## Of a store\n\nThese are methods of `KvStore.builder()`. Sizes are in bytes.\n");
         describe(ofStore, page);
         page.append("\n## Of a map\n\nThese are methods of `MapSpec`. Each returns a changed copy.\n");
         describe(settingsOf("MapSpec"), page);
@@ -125,29 +107,9 @@ class SettingsPageTest {
         }
     }
 
-    private static String defaultOf(String name) throws ReflectiveOperationException {
-        KvConfig defaults = KvConfig.builder().directory(Path.of("data")).build();
-        List<String> values = new ArrayList<>();
-        for (String getter : GETTERS.getOrDefault(name, List.of(name))) {
-            Object value = KvConfig.class.getMethod(getter).invoke(defaults);
-            if (value instanceof Duration duration) {
-                values.add(span(duration));
-            } else if (value instanceof Number number && getter.contains("Bytes") && number.longValue() > 0) {
-                long bytes = number.longValue();
-                values.add((bytes % (1 << 20) == 0 ? (bytes >> 20) + " MiB" : (bytes >> 10) + " KiB")
-                        + (getter.endsWith("PerSecond") ? "/s" : ""));
-            } else {
-                values.add(
-                        List.of("", List.of(), Map.of(), Optional.empty()).contains(value) ? "none" : value.toString());
-            }
-        }
-        return DERIVED.getOrDefault(name, values.isEmpty() ? "required" : String.join(", ", values));
-    }
-
-    private static String span(Duration span) {
-        if (span.toHours() > 0) {
-            return span.toHoursPart() == 0 ? span.toDays() + " d" : span.toHours() + " h";
-        }
-        return span.toMillisPart() == 0 ? span.toSeconds() + " s" : span.toMillis() + " ms";
+    private static String rowOf(Setting<?> setting) {
+        return "| `" + setting.name() + "` | " + (setting.isSecret() ? "secret " : "") + setting.format() + " | "
+                + setting.defaultText().orElse("") + " | " + setting.rule().orElse("") + " | " + setting.description()
+                + " |\n";
     }
 }
