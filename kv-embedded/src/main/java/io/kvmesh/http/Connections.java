@@ -31,6 +31,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Function;
+import java.util.stream.Stream;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLSocket;
 import org.jspecify.annotations.Nullable;
@@ -269,6 +270,16 @@ final class Connections implements AutoCloseable {
     }
 
     /**
+     * Whether one more request may wait for a thread. A connection that the triage has not seen does not count, since
+     * it may bring a probe. If it does not, it is judged by this rule in its turn.
+     *
+     * @param areTriaged for each connection in the line
+     */
+    static boolean hasRoomInLine(HttpLimits limits, Stream<Boolean> areTriaged) {
+        return areTriaged.filter(isTriaged -> isTriaged).count() + limits.threads() < limits.connections();
+    }
+
+    /**
      * How long a client may be waited for while other connections wait for a thread. One thread looks; any may take.
      *
      * <p>A thread that gets no processor looks like one that waits for its client. So clients have ten times as long
@@ -479,7 +490,7 @@ final class Connections implements AutoCloseable {
                 isTriaged = true;
                 // The connections beyond the limit were accepted only for the sake of probes.
                 return open.size() <= limits.connections()
-                        || workers.ready.size() + limits.threads() < limits.connections();
+                        || hasRoomInLine(limits, workers.ready.stream().map(other -> other.isTriaged));
             }
             if (!serveOne(present)) {
                 return false;

@@ -27,6 +27,7 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.stream.LongStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -296,19 +297,25 @@ class ConnectionsTest {
             List<Socket> slow = new ArrayList<>(List.of(send("GET /slow HTTP/1.1\n\n")));
             begun.await();
             slow.add(send("GET /slow HTTP/1.1\n\n"));
-            Socket idle = send("");
-            slow.add(idle);
+            slow.add(send("GET /slow HTTP/1.1\n\n"));
 
             assertThat(http.raw("GET /health/live HTTP/1.1\n\n")).startsWith("HTTP/1.1 200");
             assertThat(http.raw("HEAD /health/ready HTTP/1.0\n\n")).startsWith("HTTP/1.1 200");
             goOn.complete(true);
-            idle.getOutputStream().write("GET /slow HTTP/1.1\r\n\r\n".getBytes(StandardCharsets.UTF_8));
             for (Socket socket : slow) {
                 assertThat(socket.getInputStream().read()).isEqualTo('H');
             }
         } finally {
             goOn.complete(true);
         }
+    }
+
+    @Test
+    void whatMayBeAProbeTakesNoPlaceInTheLine() {
+        HttpLimits limits = new HttpLimits(2_048, 100_000, 400_000, 3, 1, NEVER, NEVER);
+        assertThat(Connections.hasRoomInLine(limits, Stream.of(true, false, false)))
+                .isTrue();
+        assertThat(Connections.hasRoomInLine(limits, Stream.of(true, true))).isFalse();
     }
 
     @Test
