@@ -17,7 +17,10 @@ public record Alert(Kind kind, String text, Instant since) {
         COMPACTION_BEHIND,
         /** More hints wait than half a minute ago, and then more than a minute ago. */
         HINTS_GROWING,
-        /** This member's certificate for the mesh or for HTTPS expires within 14 days, or has expired. */
+        /**
+         * This member's certificate for the mesh or for HTTPS expires within 14 days or has expired, or a file with
+         * certificates, keys or tokens cannot be reloaded.
+         */
         CERTIFICATE_EXPIRING
     }
 }

@@ -2,18 +2,21 @@ package io.kvmesh.http;
 
 import io.kvmesh.api.HttpConfig;
 import io.kvmesh.api.HttpRole;
+import io.kvmesh.security.WatchedFiles;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
 import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
 import java.util.Base64;
 import java.util.List;
 import java.util.Locale;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Decides who a client is, and whether it may ask at all. Immutable, safe for any thread.
+ * Decides who a client is, and whether it may ask at all. Safe for any thread.
  *
  * <ol>
  *   <li>A client beyond loopback needs TLS and a token.
@@ -32,7 +35,9 @@ final class Gate {
             "via|(x-)?forwarded(-.*)?|x-(envoy|original)-.*|.*-(real|client|connecting)-ip", Pattern.CASE_INSENSITIVE);
 
     private final boolean isSecure;
-    private final List<Known> tokens;
+    private final List<Known> configured;
+    /** The configured tokens together with those of a file; null without a file. */
+    private final @Nullable WatchedFiles<List<Known>> withFile;
 
     /** Who asks. */
     record Caller(String name, HttpRole role) {
@@ -52,9 +57,33 @@ final class Gate {
     @SuppressWarnings("ArrayRecordComponent") // never compared
     private record Known(byte[] digest, Caller caller) {}
 
-    Gate(HttpConfig config) {
+    /** @throws io.kvmesh.api.StoreException if the file is unusable */
+    Gate(HttpConfig config, Optional<Path> tokensFile) {
         isSecure = config.tls().isPresent();
-        tokens = config.tokens().stream()
+        configured = known(config.tokens());
+        withFile = tokensFile
+                .map(file -> new WatchedFiles<List<Known>>(
+                        "the HTTP tokens",
+                        List.of(file),
+                        contents -> known(TokenFile.addTo(config.tokens(), file, contents.get(0)))))
+                .orElse(null);
+    }
+
+    Optional<WatchedFiles<?>> tokensFile() {
+        return Optional.ofNullable(withFile);
+    }
+
+    /** Whether a client beyond loopback can be admitted. */
+    boolean isOpenToOthers() {
+        return isSecure && !tokens().isEmpty();
+    }
+
+    private List<Known> tokens() {
+        return withFile == null ? configured : withFile.current();
+    }
+
+    private static List<Known> known(List<HttpConfig.Token> tokens) {
+        return tokens.stream()
                 .map(token ->
                         new Known(digestOf(token.secret()), new Caller("token '" + token.name() + "'", token.role())))
                 .toList();
@@ -62,12 +91,12 @@ final class Gate {
 
     /** @throws HttpFailure if the client may ask for nothing */
     Caller admit(Request request) {
-        if (!request.address().isLoopbackAddress() && (!isSecure || tokens.isEmpty())) {
+        if (!request.address().isLoopbackAddress() && !isOpenToOthers()) {
             throw forbidden("clients beyond loopback need TLS and a token; set httpTls and httpToken on this member");
         }
         String host = Objects.requireNonNullElse(request.header("Host"), "");
         refuseOtherSites(request, host);
-        if (!tokens.isEmpty()) {
+        if (!tokens().isEmpty()) {
             if (request.repeats("Host")) {
                 throw HttpFailure.bad("a request has one Host");
             }
@@ -107,7 +136,7 @@ final class Gate {
     private Caller holderOf(@Nullable String authorization) {
         byte[] given = digestOf(secretOf(Objects.requireNonNullElse(authorization, "")));
         Caller found = null;
-        for (Known token : tokens) {
+        for (Known token : tokens()) {
             found = MessageDigest.isEqual(token.digest, given) ? token.caller : found;
         }
         if (found == null) {

@@ -7,6 +7,7 @@ import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.RingInfo;
 import io.kvmesh.api.StoreException;
 import io.kvmesh.node.Node;
+import io.kvmesh.security.Credentials;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.UncheckedIOException;
@@ -60,6 +61,7 @@ public final class HttpApi implements AutoCloseable {
     private final HttpConfig http;
     private final Json json = new Json();
     private final Gate gate;
+    private final Credentials credentials;
     private final long textCharsMax;
     private final Connections connections;
     private final EventStreams streams;
@@ -74,8 +76,11 @@ public final class HttpApi implements AutoCloseable {
 
     private HttpApi(KvConfig config) throws IOException {
         this.config = config;
-        this.http = config.http().orElseThrow();
-        this.gate = new Gate(http);
+        Credentials certificate = Credentials.ofHttp(config);
+        HttpConfig given = config.http().orElseThrow();
+        this.http = new HttpConfig(given.host(), given.port(), certificate.tls(), given.tokens(), given.limits());
+        this.gate = new Gate(http, config.httpTokensFile());
+        this.credentials = gate.tokensFile().map(certificate::with).orElse(certificate);
         this.streams = new EventStreams(http.limits());
         // Base64 in UTF-16, and the digits of a number, take less than three times the stored bytes.
         this.textCharsMax = Math.max(TEXT_CHARS_MIN, 3L * Math.max(config.keyBytesMax(), config.valueBytesMax()));
@@ -120,11 +125,11 @@ public final class HttpApi implements AutoCloseable {
         routes.add(page("/openapi.json", "openapi.json", Answer.JSON));
         routes.add(page("/metrics/alerts.yml", "alerts.yml", "text/plain"));
         serving = new Serving(node, List.copyOf(routes));
-        boolean isOpenToOthers = http.tls().isPresent() && !http.tokens().isEmpty();
+        node.monitor().followHttp(credentials);
         LOG.info(
                 "HTTP API and console at {}{}",
                 address(),
-                isOpenToOthers || connections.address().getAddress().isLoopbackAddress()
+                gate.isOpenToOthers() || connections.address().getAddress().isLoopbackAddress()
                         ? ""
                         : "; without httpTls and httpToken other machines get only the probes");
     }

@@ -24,6 +24,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -145,7 +146,7 @@ final class Admission implements PeerSessions.Listener {
                 : known.servingCount();
         String state = there + " of " + membership.get().expectedMembers()
                 + " expected members are alive and in the ring after "
-                + config.joinTimeout().toMillis() + " ms" + unknownHosts();
+                + config.joinTimeout().toMillis() + " ms" + unknownHosts() + failedHandshakes();
         List<String> refused = rejectionTexts();
         if (!refused.isEmpty()) {
             throw new JoinRejectedException(
@@ -302,6 +303,10 @@ final class Admission implements PeerSessions.Listener {
     private String unknownHosts() {
         List<String> hosts = transport.unknownHosts();
         return hosts.isEmpty() ? "" : "; no address is known of " + String.join(", ", hosts);
+    }
+
+    private String failedHandshakes() {
+        return transport.failedHandshakes().stream().map("; "::concat).collect(Collectors.joining());
     }
 
     private List<String> rejectionTexts() {

@@ -1,59 +1,73 @@
 package io.kvmesh.node;
 
+import io.kvmesh.api.HttpConfig;
 import io.kvmesh.api.KvConfig;
 import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.Scheduler;
+import io.kvmesh.security.Credentials;
+import io.kvmesh.transport.Transport;
 import io.kvmesh.transport.jgroups.OwnCertificate;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Announces that a certificate of this member expires. Safe for any thread.
+ * Reloads the files of one port, and announces that they are unusable or that its certificate expires. Safe for any
+ * thread.
  *
  * <p>Open connections outlive their certificates, so without a warning the next restart would be the first sign.
  */
 final class CertificateWatch {
     private static final Duration WARNING_TIME = Duration.ofDays(14);
 
-    /** A key manager of the application may replace its certificate at any time. */
+    /** Files, and a key manager of the application, may change at any time. */
     private static final long REREAD_NANOS = TimeUnit.SECONDS.toNanos(10);
 
     private final String use;
-    private final @Nullable OwnCertificate certificate;
     private final Clock clock;
+    private final AtomicBoolean started = new AtomicBoolean();
+    private volatile Credentials credentials;
     private volatile @Nullable Instant expiry;
 
-    private CertificateWatch(String use, Optional<OwnCertificate> certificate, Clock clock) {
+    private CertificateWatch(String use, Credentials credentials, Clock clock) {
         this.use = use;
-        this.certificate = certificate.orElse(null);
+        this.credentials = credentials;
         this.clock = clock;
     }
 
-    static CertificateWatch ofMesh(KvConfig config, Clock clock) {
-        return new CertificateWatch("mesh", OwnCertificate.ofMesh(config), clock);
+    static CertificateWatch ofMesh(KvConfig config, Transport transport, Clock clock) {
+        Credentials loaded = transport.credentials().orElseGet(() -> new Credentials(config.tls(), List.of()));
+        return new CertificateWatch("mesh", loaded, clock);
     }
 
     static CertificateWatch ofHttps(KvConfig config, Clock clock) {
-        return new CertificateWatch("https", OwnCertificate.ofHttps(config), clock);
+        return new CertificateWatch("https", new Credentials(config.http().flatMap(HttpConfig::tls), List.of()), clock);
     }
 
-    /** Reads the certificate now, and then again and again. No effect without one. */
+    /** Watches what the port has loaded, in place of the context in the settings. */
+    void follow(Credentials loaded) {
+        credentials = loaded;
+    }
+
+    /** Reads the certificate now, and then again and again. No effect if there is nothing to read, or it has begun. */
     void start(Scheduler scheduler) {
-        OwnCertificate watched = certificate;
-        if (watched != null) {
-            read(watched);
+        if (!credentials.isEmpty() && !started.getAndSet(true)) {
+            read();
             scheduler
-                    .job(Lane.JOB, "reading the " + use + " certificate", REREAD_NANOS, () -> read(watched))
+                    .job(Lane.JOB, "reading the " + use + " certificate", REREAD_NANOS, this::read)
                     .runAfter(REREAD_NANOS);
         }
     }
 
-    private long read(OwnCertificate watched) {
-        watched.readExpiry().ifPresent(read -> expiry = read);
+    private long read() {
+        credentials.reload();
+        OwnCertificate.of(credentials).flatMap(OwnCertificate::readExpiry).ifPresent(read -> expiry = read);
         return REREAD_NANOS;
     }
 
@@ -71,8 +85,13 @@ final class CertificateWatch {
         return timeLeft().filter(Duration::isNegative).isPresent();
     }
 
-    /** A sentence from 14 days before the expiry on. It names the date, so the health does not change each second. */
     Optional<String> problem() {
+        return Stream.concat(expiryProblem().stream(), credentials.problems().stream())
+                .reduce((one, other) -> one + "; " + other);
+    }
+
+    /** A sentence from 14 days before the expiry on. It names the date, so the health does not change each second. */
+    private Optional<String> expiryProblem() {
         Instant end = expiry;
         Instant now = now();
         if (end == null || now.plus(WARNING_TIME).isBefore(end)) {

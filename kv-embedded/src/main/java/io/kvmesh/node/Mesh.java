@@ -148,12 +148,12 @@ final class Mesh implements Membership.Listener {
         this.config = config;
         this.environment = environment;
         this.fence = replica.fence();
-        this.certificate = CertificateWatch.ofMesh(config, environment.clock());
         this.readiness = new Readiness(config, environment, this::view);
         RandomSource random = environment.random().split();
         this.engineNode = engine.nodeId();
         PeerId self = new PeerId(engine.nodeId(), engine.generation());
         Transport transport = environment.transports().create(config);
+        this.certificate = CertificateWatch.ofMesh(config, transport, environment.clock());
         admission = new Admission(config, environment, transport, this::membership);
         messenger = new PeerMessenger(
                 new Hello(config.cluster(), config.partitions(), self),

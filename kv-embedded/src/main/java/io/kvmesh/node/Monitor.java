@@ -16,6 +16,7 @@ import io.kvmesh.node.MemberMetrics.Disk;
 import io.kvmesh.runtime.Clock;
 import io.kvmesh.runtime.Job;
 import io.kvmesh.runtime.Lane;
+import io.kvmesh.security.Credentials;
 import java.io.IOException;
 import java.time.Instant;
 import java.util.ArrayDeque;
@@ -117,6 +118,12 @@ public final class Monitor implements AutoCloseable {
         this.httpsCertificate = CertificateWatch.ofHttps(config, environment.clock());
         Mesh mesh = source.mesh();
         this.certificates = mesh == null ? List.of(httpsCertificate) : List.of(mesh.certificate(), httpsCertificate);
+    }
+
+    /** Reloads the files of the HTTP port from here on, and reports their problems. */
+    public void followHttp(Credentials credentials) {
+        httpsCertificate.follow(credentials);
+        httpsCertificate.start(environment.scheduler());
     }
 
     synchronized void start() {

@@ -10,7 +10,6 @@ import io.kvmesh.runtime.ParkingBlocking;
 import io.kvmesh.runtime.RandomSource;
 import io.kvmesh.runtime.SystemClock;
 import io.kvmesh.runtime.ThreadScheduler;
-import io.kvmesh.transport.PeerAddress;
 import io.kvmesh.transport.jgroups.JGroupsTransport;
 
 /** Puts the production versions of all seams together. Stateless. */
@@ -26,7 +25,7 @@ public final class ProductionEnvironment {
                 new ParkingBlocking(clock),
                 new DiskFileSystem(),
                 RandomSource.fromSystem(),
-                ProductionEnvironment::transport,
+                JGroupsTransport::of,
                 SqliteNodeStore::open,
                 SqliteHintStore::open,
                 MachineBoot.id());
@@ -41,19 +40,10 @@ public final class ProductionEnvironment {
                 new ParkingBlocking(clock),
                 new DiskFileSystem(),
                 RandomSource.fromSystem(),
-                ProductionEnvironment::transport,
+                JGroupsTransport::of,
                 SqliteNodeStore::open,
                 SqliteHintStore::open,
                 MachineBoot.id());
-    }
-
-    private static JGroupsTransport transport(KvConfig config) {
-        String host = config.bindHost().orElseThrow(() -> new IllegalStateException("no bind address"));
-        PeerAddress advertised = config.advertisedHost()
-                .map(name -> new PeerAddress(name, config.advertisedPort()))
-                .orElse(null);
-        return new JGroupsTransport(host, config.bindPort(), config.tls().orElse(null), advertised)
-                .withSecrets(config.sharedSecret());
     }
 
     private static String threadNameOf(KvConfig config) {

@@ -1,8 +1,10 @@
 package io.kvmesh.transport;
 
+import io.kvmesh.security.Credentials;
 import java.io.IOException;
 import java.util.Collection;
 import java.util.List;
+import java.util.Optional;
 
 /**
  * Carries frames between members. A frame may be lost, delayed, duplicated or overtaken, and nobody is told. Safe for
@@ -52,6 +54,16 @@ public interface Transport extends AutoCloseable {
 
     /** Host names that had no address when they were last looked up. */
     List<String> unknownHosts();
+
+    /** Why connections with some addresses failed in TLS or in the proof of the secret: a sentence for each. */
+    default List<String> failedHandshakes() {
+        return List.of();
+    }
+
+    /** What this transport has loaded by the settings, for the member to reload; empty if it has loaded nothing. */
+    default Optional<Credentials> credentials() {
+        return Optional.empty();
+    }
 
     /** Frames that were dropped because the send queue to their peer was full; 0 for a transport without queues. */
     default long droppedOnFullQueue() {

@@ -80,12 +80,16 @@ class GateTest {
             192.0.2.1 | tls token | GET /metrics | Host: any~Authorization: Bearer reader-secret-for-tests | 0
             """)
     void whoIsAdmitted(String from, String settings, String line, String headers, int refusal) throws Exception {
-        Gate gate = new Gate(new HttpConfig(
-                "0.0.0.0",
-                0,
-                settings.contains("tls") ? Optional.of(SSLContext.getInstance("TLS")) : Optional.empty(),
-                settings.contains("token") ? List.of(new HttpConfig.Token("reader", HttpRole.READ, READER)) : List.of(),
-                HttpLimits.DEFAULT));
+        Gate gate = new Gate(
+                new HttpConfig(
+                        "0.0.0.0",
+                        0,
+                        settings.contains("tls") ? Optional.of(SSLContext.getInstance("TLS")) : Optional.empty(),
+                        settings.contains("token")
+                                ? List.of(new HttpConfig.Token("reader", HttpRole.READ, READER))
+                                : List.of(),
+                        HttpLimits.DEFAULT),
+                Optional.empty());
         AtomicInteger status = new AtomicInteger(-1);
         MemoryClient.exchange(from, line + " HTTP/1.1\n" + headers.replace('~', '\n') + "\n\n", request -> {
             try {

@@ -22,7 +22,7 @@ class ArchitectureTest {
             Library.ROOT,
             Map.ofEntries(
                     row("", "http", "node", "api"),
-                    row("http", "node", "map", "metrics", "codec", "model", "api"),
+                    row("http", "node", "security", "map", "metrics", "codec", "model", "api"),
                     row("metrics", "runtime", "api"),
                     row("metrics.export", "metrics", "api"),
                     row("api"),
@@ -52,8 +52,9 @@ class ArchitectureTest {
                             "api"),
                     row("metadata", "ring", "codec", "model", "runtime", "api"),
                     row("metadata.sqlite", "metadata", "ring", "codec", "model", "runtime", "api"),
-                    row("transport", "codec", "model", "runtime", "api"),
-                    row("transport.jgroups", "transport", "codec", "model", "runtime", "api"),
+                    row("security", "api"),
+                    row("transport", "security", "codec", "model", "runtime", "api"),
+                    row("transport.jgroups", "transport", "security", "codec", "model", "runtime", "api"),
                     row("gossip", "transport", "metadata", "ring", "codec", "model", "runtime", "api"),
                     row("membership", "gossip", "transport", "metadata", "ring", "codec", "model", "runtime", "api"),
                     row("cache", "storage", "model", "runtime", "api"),
@@ -155,6 +156,7 @@ class ArchitectureTest {
                             "gossip",
                             "transport",
                             "transport.jgroups",
+                            "security",
                             "metadata",
                             "metadata.sqlite",
                             "storage",
@@ -172,7 +174,12 @@ class ArchitectureTest {
                     row("com.esotericsoftware", "io.kvmesh.codec"),
                     row("java.sql", "io.kvmesh.api", "io.kvmesh.metadata.sqlite"),
                     row("javax.sql", "io.kvmesh.api"),
-                    row("javax.net.ssl", "io.kvmesh.api", "io.kvmesh.transport.jgroups", "io.kvmesh.http"),
+                    row(
+                            "javax.net.ssl",
+                            "io.kvmesh.api",
+                            "io.kvmesh.security",
+                            "io.kvmesh.transport.jgroups",
+                            "io.kvmesh.http"),
                     row("javax.crypto", "io.kvmesh.transport.jgroups"),
                     row("javax.management", "io.kvmesh.metrics.export"),
                     row("com.sun.management", "io.kvmesh.runtime"),
@@ -186,8 +193,12 @@ class ArchitectureTest {
                     row("io.micrometer", "io.kvmesh.metrics.export")));
 
     /** Where the seams have their production versions. */
-    private static final List<String> SEAMS =
-            List.of("io.kvmesh.runtime", "io.kvmesh.transport.jgroups", "io.kvmesh.metadata.sqlite", "io.kvmesh.http");
+    private static final List<String> SEAMS = List.of(
+            "io.kvmesh.runtime",
+            "io.kvmesh.security",
+            "io.kvmesh.transport.jgroups",
+            "io.kvmesh.metadata.sqlite",
+            "io.kvmesh.http");
 
     private static final PublicApi PUBLIC_API = new PublicApi(
             Set.of("io.kvmesh", "io.kvmesh.api"),

@@ -1,6 +1,8 @@
 package io.kvmesh.transport.jgroups;
 
+import io.kvmesh.api.KvConfig;
 import io.kvmesh.model.NodeId;
+import io.kvmesh.security.Credentials;
 import io.kvmesh.transport.PeerAddress;
 import io.kvmesh.transport.PeerId;
 import io.kvmesh.transport.Transport;
@@ -8,9 +10,11 @@ import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.net.BindException;
 import java.net.InetAddress;
+import java.security.GeneralSecurityException;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
@@ -60,6 +64,7 @@ public final class JGroupsTransport implements Transport {
     private final AtomicLong viewIds = new AtomicLong();
     private volatile @Nullable Running running;
     private List<String> secrets = List.of();
+    private volatile @Nullable Credentials credentials;
     private @Nullable ConnectionListener listener;
     private boolean closed;
 
@@ -100,6 +105,23 @@ public final class JGroupsTransport implements Transport {
         this.names = names;
     }
 
+    /**
+     * The transport of a member with these settings.
+     *
+     * @throws io.kvmesh.api.StoreException if a file with its key or certificates is unusable
+     */
+    public static JGroupsTransport of(KvConfig config) {
+        String host = config.bindHost().orElseThrow(() -> new IllegalStateException("no bind address"));
+        PeerAddress advertised = config.advertisedHost()
+                .map(name -> new PeerAddress(name, config.advertisedPort()))
+                .orElse(null);
+        Credentials loaded = Credentials.ofMesh(config);
+        JGroupsTransport transport =
+                new JGroupsTransport(host, config.bindPort(), loaded.tls().orElse(null), advertised);
+        transport.credentials = loaded;
+        return transport.withSecrets(config.sharedSecret());
+    }
+
     /** Lets only peers connect that prove one of these secrets, and proves the first. Before the start. */
     public synchronized JGroupsTransport withSecrets(List<String> shared) {
         secrets = List.copyOf(shared);
@@ -120,8 +142,10 @@ public final class JGroupsTransport implements Transport {
         TransportThreads threads = new TransportThreads("kvmesh-net-" + self.node());
         KvTcp tcp = null;
         try {
-            InetAddress bound = boundAddress();
-            tcp = new KvTcp(bound, port, tls, secrets, threads, new WireParser(self, guard(receiver)), listener);
+            InetAddress bound = InetAddress.getByName(host);
+            SecretProof secret = secrets.isEmpty() ? null : new SecretProof(secrets);
+            WireParser parser = new WireParser(self, guard(receiver));
+            tcp = new KvTcp(bound, port, tlsAt(bound, secret), secret, threads, parser, listener);
             tcp.setExternalAddr(toldAddress(bound));
             tcp.setExternalPort(advertised == null ? 0 : advertised.port());
             KvChannel channel = new KvChannel(addressOf(self), tcp);
@@ -140,14 +164,21 @@ public final class JGroupsTransport implements Transport {
         }
     }
 
-    /** A name may mean something else now than when the settings were checked. */
-    private InetAddress boundAddress() throws IOException {
-        InetAddress bound = InetAddress.getByName(host);
-        if (tls == null && !bound.isLoopbackAddress()) {
-            throw new IOException(bound.getHostAddress() + " is not a loopback address, and members do not authenticate"
-                    + " each other without TLS");
+    /**
+     * Null only on loopback, where members of earlier releases prove their secret in cleartext. The address decides,
+     * since a name may mean something else now than when the settings were checked. Nothing is negotiated with peers.
+     */
+    private @Nullable SSLContext tlsAt(InetAddress bound, @Nullable SecretProof secret)
+            throws IOException, GeneralSecurityException {
+        if (tls != null || bound.isLoopbackAddress()) {
+            return tls;
         }
-        return bound;
+        if (secret == null) {
+            throw new IOException(bound.getHostAddress() + " is not a loopback address, and members do not authenticate"
+                    + " each other without TLS or a shared secret");
+        }
+        LOG.info("connections between members use TLS with a self-signed certificate, and the shared secret");
+        return secret.selfSignedTls();
     }
 
     /**
@@ -284,6 +315,17 @@ public final class JGroupsTransport implements Transport {
     @Override
     public List<String> unknownHosts() {
         return names.unknown();
+    }
+
+    @Override
+    public List<String> failedHandshakes() {
+        Running stack = running;
+        return stack == null ? List.of() : stack.tcp.failedHandshakes();
+    }
+
+    @Override
+    public Optional<Credentials> credentials() {
+        return Optional.ofNullable(credentials);
     }
 
     @Override

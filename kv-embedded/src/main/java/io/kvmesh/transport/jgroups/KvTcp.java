@@ -44,6 +44,9 @@ final class KvTcp extends TP implements PeerSockets.Receiver {
     /** Members whose connection is remembered. Beyond it all are forgotten, and known again when they are heard. */
     private static final int HEARD_MAX = 4096;
 
+    /** Addresses whose failed handshake is remembered. Beyond it all are forgotten, and noted when they fail again. */
+    private static final int FAILED_HANDSHAKES_MAX = 8;
+
     private static final int TRUSTED_BYTES_MAX = 128 << 10;
 
     private final WireParser parser;
@@ -53,6 +56,7 @@ final class KvTcp extends TP implements PeerSockets.Receiver {
     /** On which connection a member was heard last. */
     private final Map<Address, PeerSockets.Connection> heard = new ConcurrentHashMap<>();
 
+    private final Map<IpAddress, String> failedHandshakes = new ConcurrentHashMap<>();
     private final LongAdder refused = new LongAdder();
     private final LogThrottle complaints = new LogThrottle(new SystemClock());
 
@@ -65,7 +69,7 @@ final class KvTcp extends TP implements PeerSockets.Receiver {
             InetAddress host,
             int port,
             @Nullable SSLContext tls,
-            List<String> secrets,
+            @Nullable SecretProof secret,
             TransportThreads threads,
             WireParser parser,
             @Nullable ConnectionListener listener)
@@ -77,7 +81,7 @@ final class KvTcp extends TP implements PeerSockets.Receiver {
         useVirtualThreads(false);
         getThreadPool().setMinThreads(2).setMaxThreads(16);
         setBundler(queues);
-        sockets = new PeerSockets(host, port, tls, secrets.isEmpty() ? null : new SecretProof(secrets), threads, this);
+        sockets = new PeerSockets(host, port, tls, secret, threads, this);
     }
 
     @Override
@@ -183,7 +187,7 @@ final class KvTcp extends TP implements PeerSockets.Receiver {
 
     @Override
     public void onClosed(PeerSockets.Connection connection) {
-        for (Address source : heard.keySet()) {
+        for (Address source : List.copyOf(heard.keySet())) {
             if (heard.remove(source, connection) && listener != null && source instanceof UUID member) {
                 listener.onClosed(JGroupsTransport.peerOf(member));
             }
@@ -213,12 +217,23 @@ final class KvTcp extends TP implements PeerSockets.Receiver {
                 heard.clear();
             }
             heard.put(member, connection);
+            failedHandshakes.keySet().removeIf(address -> address.equals(connection.peer()));
         }
     }
 
     @Override
     public void onRefused(@Nullable IpAddress peer, SocketAddress remote, IOException reason) {
+        if (peer != null) {
+            if (failedHandshakes.size() >= FAILED_HANDSHAKES_MAX) {
+                failedHandshakes.clear();
+            }
+            failedHandshakes.put(peer, "the connection with " + peer + " failed: " + reason.getMessage());
+        }
         refuse(peer == null ? remote : peer, reason);
+    }
+
+    List<String> failedHandshakes() {
+        return failedHandshakes.values().stream().sorted().toList();
     }
 
     private <E extends Exception> E refuse(Object sender, E reason) {

@@ -1,7 +1,6 @@
 package io.kvmesh.transport.jgroups;
 
-import io.kvmesh.api.HttpConfig;
-import io.kvmesh.api.KvConfig;
+import io.kvmesh.security.Credentials;
 import java.nio.ByteBuffer;
 import java.security.cert.Certificate;
 import java.security.cert.X509Certificate;
@@ -30,14 +29,9 @@ public final class OwnCertificate {
         this.tls = tls;
     }
 
-    /** The certificate for other members; empty without TLS. */
-    public static Optional<OwnCertificate> ofMesh(KvConfig config) {
-        return config.tls().map(OwnCertificate::new);
-    }
-
-    /** The certificate of the HTTP port; empty without HTTPS. */
-    public static Optional<OwnCertificate> ofHttps(KvConfig config) {
-        return config.http().flatMap(HttpConfig::tls).map(OwnCertificate::new);
+    /** Empty without TLS. */
+    public static Optional<OwnCertificate> of(Credentials credentials) {
+        return credentials.tls().map(OwnCertificate::new);
     }
 
     /** When the first certificate of the chain expires; empty if the context does not tell. Calls its key manager. */

@@ -1,5 +1,6 @@
 package io.kvmesh.transport.jgroups;
 
+import io.kvmesh.security.Identity;
 import java.io.ByteArrayOutputStream;
 import java.io.DataInputStream;
 import java.io.IOException;
@@ -10,12 +11,16 @@ import java.security.GeneralSecurityException;
 import java.security.MessageDigest;
 import java.security.SecureRandom;
 import java.security.cert.Certificate;
+import java.security.cert.X509Certificate;
 import java.util.Arrays;
 import java.util.List;
 import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
+import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLException;
 import javax.net.ssl.SSLSession;
+import javax.net.ssl.TrustManager;
+import javax.net.ssl.X509TrustManager;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -30,9 +35,13 @@ final class SecretProof {
     static final byte[] COOKIE = {'k', 'v', 's', '1'};
 
     private static final int BYTES = 32;
+    /** Without an authority, whatever listens at a seed's address gets a proof, and can try secrets offline. */
+    private static final int SOLE_SECRET_CHARS_MIN = 32;
+
     private static final int DIALLER = 1;
     private static final int ACCEPTOR = 2;
     private static final String ALGORITHM = "HmacSHA256";
+    private static final String ADVICE = "give all members one or none, and let all listen on loopback or none";
 
     private final List<String> secrets;
     private final SecureRandom random = new SecureRandom();
@@ -40,6 +49,22 @@ final class SecretProof {
     /** @param secrets the first is proved, and any is accepted */
     SecretProof(List<String> secrets) {
         this.secrets = List.copyOf(secrets);
+    }
+
+    /**
+     * A context with a new key that accepts any certificate. Only this proof authenticates its connections, so it must
+     * be used with this proof and for nothing else.
+     *
+     * @throws GeneralSecurityException if a secret is too short for that
+     */
+    SSLContext selfSignedTls() throws GeneralSecurityException {
+        if (secrets.stream().mapToInt(String::length).min().orElse(0) < SOLE_SECRET_CHARS_MIN) {
+            throw new GeneralSecurityException("without a certificate each shared secret must have at least "
+                    + SOLE_SECRET_CHARS_MIN + " random characters");
+        }
+        SSLContext context = SSLContext.getInstance("TLSv1.3");
+        context.init(Identity.selfSigned().keyManagers(), new TrustManager[] {new AnyCertificate()}, null);
+        return context;
     }
 
     /**
@@ -52,7 +77,7 @@ final class SecretProof {
                 ByteBuffer.allocate(COOKIE.length + BYTES).put(COOKIE).put(own).array());
         byte[] other = in.readNBytes(BYTES);
         if (other.length < BYTES) {
-            throw new IOException("it hung up when it was asked for the shared secret; give all members one, or none");
+            throw new IOException("it hung up when it was asked for the shared secret; " + ADVICE);
         }
         byte[] terms = terms(own, other, tls, true);
         out.write(proof(secrets.get(0), DIALLER, terms));
@@ -66,7 +91,7 @@ final class SecretProof {
         byte[] cookie = new byte[COOKIE.length];
         in.readFully(cookie);
         if (!Arrays.equals(cookie, COOKIE)) {
-            throw new IOException("it proves no shared secret; give all members one, or none");
+            throw new IOException("it proves no shared secret; " + ADVICE);
         }
         byte[] other = read(in);
         byte[] own = nonce();
@@ -126,6 +151,20 @@ final class SecretProof {
             return mac.doFinal(terms);
         } catch (GeneralSecurityException e) {
             throw new IllegalStateException("every JDK has " + ALGORITHM, e);
+        }
+    }
+
+    /** The handshake still shows that the peer holds the key of its certificate, which the proof then covers. */
+    private static final class AnyCertificate implements X509TrustManager {
+        @Override
+        public void checkClientTrusted(X509Certificate[] chain, String type) {}
+
+        @Override
+        public void checkServerTrusted(X509Certificate[] chain, String type) {}
+
+        @Override
+        public X509Certificate[] getAcceptedIssuers() {
+            return new X509Certificate[0];
         }
     }
 }
