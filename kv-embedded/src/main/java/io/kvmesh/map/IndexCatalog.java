@@ -147,8 +147,8 @@ public final class IndexCatalog {
     private static byte @Nullable [] added(MapDescriptor map, MapOptions present, IndexDefinition asked) {
         List<IndexDefinition> indexes = present.indexes();
         if (indexes.size() >= INDEXES_PER_MAP_MAX && MapOptions.serving(indexes, asked) == null) {
-            throw new IllegalArgumentException("map '" + map.givenName() + "' has " + indexes.size() + " indexes, and "
-                    + INDEXES_PER_MAP_MAX + " is the limit; drop one of " + indexes);
+            throw new IllegalArgumentException("map '" + map.givenName() + "' has " + indexes.size()
+                    + " indexes, which is the limit; drop one of " + indexes);
         }
         return present.with(asked).bytes();
     }
