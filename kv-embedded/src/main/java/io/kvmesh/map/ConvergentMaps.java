@@ -11,10 +11,15 @@ import io.kvmesh.api.SetMap;
 import io.kvmesh.api.SiblingMap;
 import io.kvmesh.api.Siblings;
 import io.kvmesh.api.WatchOptions;
+import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
+import io.kvmesh.model.SiblingCells;
+import io.kvmesh.model.SiblingState;
+import io.kvmesh.watch.WatchedKeys;
 import java.util.Map;
 import java.util.Set;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /** The four public views of a {@link SiblingAccess}. They are immutable. */
 public final class ConvergentMaps {
@@ -91,12 +96,21 @@ public final class ConvergentMaps {
 
         @Override
         public KvWatch watch(KeyRange<K> range, WatchOptions options, EntryListener<K, Siblings<V>> listener) {
-            return access.watchCells(access.watches().keysIn(range), options, new SiblingEvents<>(access, listener));
+            return watchKeys(access.watches().keysIn(range), options, listener);
         }
 
         @Override
         public KvWatch watch(K key, WatchOptions options, EntryListener<K, Siblings<V>> listener) {
-            return access.watchCells(access.watches().keysOf(key), options, new SiblingEvents<>(access, listener));
+            return watchKeys(access.watches().keysOf(key), options, listener);
+        }
+
+        private KvWatch watchKeys(WatchedKeys keys, WatchOptions options, EntryListener<K, Siblings<V>> listener) {
+            return access.watches().watchWithKeys(keys, options, access.state()::decodeKey, this::siblingsOf, listener);
+        }
+
+        /** A cell without items is no previous value. */
+        private @Nullable Siblings<V> siblingsOf(Key key, Cell cell) {
+            return SiblingCells.isRemoval(cell) ? null : access.siblingsOf(key, SiblingState.decode(cell.value()));
         }
     }
 

@@ -19,6 +19,7 @@ import io.kvmesh.watch.WatchedKeys;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
 import java.util.Objects;
+import java.util.function.BiFunction;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -64,6 +65,16 @@ record MapWatches<K>(MapState<K, ?> state, ConsistencyLevel level, WatchSpec.@Nu
             Function<Key, T> decodeKey,
             Function<Cell, @Nullable V> values,
             EntryListener<T, V> listener) {
+        return watchWithKeys(keys, options, decodeKey, (key, cell) -> values.apply(cell), listener);
+    }
+
+    /** The same for values that depend on their key, as the contexts of siblings do. */
+    <T, V> KvWatch watchWithKeys(
+            WatchedKeys keys,
+            WatchOptions options,
+            Function<Key, T> decodeKey,
+            BiFunction<Key, Cell, @Nullable V> values,
+            EntryListener<T, V> listener) {
         Objects.requireNonNull(options, "options");
         Objects.requireNonNull(listener, "listener");
         return open(keys, options, false, new Decoding<>(state.name(), decodeKey, values, listener));
@@ -84,13 +95,13 @@ record MapWatches<K>(MapState<K, ?> state, ConsistencyLevel level, WatchSpec.@Nu
     }
 
     private record Decoding<T, V>(
-            String map, Function<Key, T> keys, Function<Cell, @Nullable V> values, EntryListener<T, V> listener)
+            String map, Function<Key, T> keys, BiFunction<Key, Cell, @Nullable V> values, EntryListener<T, V> listener)
             implements ChangeListener {
         @Override
         public void onChange(Change change) {
             V value;
             try {
-                value = change.hasValue() ? values.apply(change.cell()) : null;
+                value = change.hasValue() ? values.apply(change.key(), change.cell()) : null;
             } catch (CodecException e) {
                 LOG.warn("A watch of map '{}' passes over a value that cannot be decoded", map, e);
                 return;
@@ -108,7 +119,7 @@ record MapWatches<K>(MapState<K, ?> state, ConsistencyLevel level, WatchSpec.@Nu
         private @Nullable V previousOf(Change change) {
             Cell previous = change.previous();
             try {
-                return previous == null ? null : values.apply(previous);
+                return previous == null ? null : values.apply(change.key(), previous);
             } catch (CodecException e) {
                 LOG.warn("A watch of map '{}' leaves out a previous value that cannot be decoded", map, e);
                 return null;
