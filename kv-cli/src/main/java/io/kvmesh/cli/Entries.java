@@ -10,6 +10,7 @@ import java.util.Objects;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -375,17 +376,8 @@ final class Entries {
         @Option(names = "--count", description = "With --index: only print the number of results.")
         boolean count;
 
-        @Option(names = "--prefix", description = "Only keys that begin so.")
-        @Nullable
-        String prefix;
-
-        @Option(names = "--from", paramLabel = "KEY", description = "The first key.")
-        @Nullable
-        String from;
-
-        @Option(names = "--to", paramLabel = "KEY", description = "The first key that is left out.")
-        @Nullable
-        String to;
+        @Mixin
+        final RangeOptions range = new RangeOptions();
 
         @Option(names = "--reverse", description = "The greatest key first.")
         boolean reverse;
@@ -400,7 +392,7 @@ final class Entries {
             if (index == null && (equalTo != null || at != null || count)) {
                 throw new Failure(Failure.USAGE, "--equals, --at and --count need --index");
             }
-            Map<String, @Nullable Object> query = Json.object("prefix", prefix, "from", from, "to", to);
+            Map<String, @Nullable Object> query = range.query();
             query.putAll(Json.object("reverse", reverse, "index", index, "equals", equalTo, "at", at));
             if (count && limit != Long.MAX_VALUE) {
                 throw new Failure(Failure.USAGE, "--count counts all results, and takes no --limit");

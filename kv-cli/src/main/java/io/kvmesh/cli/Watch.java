@@ -6,6 +6,7 @@ import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -18,17 +19,8 @@ final class Watch extends Entries.OfMap {
     @Nullable
     String key;
 
-    @Option(names = "--prefix", description = "Only keys that begin so.")
-    @Nullable
-    String prefix;
-
-    @Option(names = "--from", paramLabel = "KEY", description = "The first key.")
-    @Nullable
-    String from;
-
-    @Option(names = "--to", paramLabel = "KEY", description = "The first key that is left out.")
-    @Nullable
-    String to;
+    @Mixin
+    final RangeOptions range = new RangeOptions();
 
     @Option(names = "--present", description = "Print the present entries first.")
     boolean present;
@@ -74,8 +66,8 @@ final class Watch extends Entries.OfMap {
     }
 
     private String query() {
-        Map<String, @Nullable Object> query = Json.object("key", key, "prefix", prefix, "from", from, "to", to);
-        query.putAll(Json.object("present", present, "previous", previous, "expiry", expiry));
+        Map<String, @Nullable Object> query = range.query();
+        query.putAll(Json.object("key", key, "present", present, "previous", previous, "expiry", expiry));
         query.putAll(Json.object("after", token, "consistency", levelName()));
         return Member.query(query);
     }

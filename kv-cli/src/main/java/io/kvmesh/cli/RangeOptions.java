@@ -1,0 +1,26 @@
+package io.kvmesh.cli;
+
+import io.kvmesh.http.Json;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Option;
+
+/** The options that choose a range of keys. */
+final class RangeOptions {
+    @Option(names = "--prefix", description = "Only keys that begin so.")
+    @Nullable
+    String prefix;
+
+    @Option(names = "--from", paramLabel = "KEY", description = "The first key.")
+    @Nullable
+    String from;
+
+    @Option(names = "--to", paramLabel = "KEY", description = "The first key that is left out.")
+    @Nullable
+    String to;
+
+    /** A new query with these parameters, to which the caller adds its own. */
+    Map<String, @Nullable Object> query() {
+        return Json.object("prefix", prefix, "from", from, "to", to);
+    }
+}
