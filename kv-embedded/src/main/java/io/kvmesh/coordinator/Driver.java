@@ -210,13 +210,18 @@ abstract class Driver extends EventLock implements Machine.Effects, ReplicaClien
             later(begin);
             return;
         }
-        long rounds = Math.min(PAUSE_ROUNDS_MAX, 1L << Math.min(preemptions - 1, 10));
-        long boundNanos = rounds * Math.max(ROUND_NANOS_MIN, nowNanos - retriedNanos);
-        // An older call pauses less than its rivals, and keeps time for several more rounds.
-        long shareNanos = Math.max(ROUND_NANOS_MIN, (deadlineNanos - nowNanos) / PAUSES_PER_TIME_LEFT);
-        long pauseNanos = context.random().nextLong(1 + Math.min(boundNanos, shareNanos));
+        long pauseNanos = context.random()
+                .nextLong(1 + pauseNanosMax(preemptions, nowNanos - retriedNanos, deadlineNanos - nowNanos));
         retriedNanos = nowNanos + pauseNanos;
         later(() -> context.scheduler().schedule(Lane.READ, pauseNanos, begin));
+    }
+
+    /** The bound of the random pause after a second or later preemption. */
+    static long pauseNanosMax(int preemptions, long lastRoundNanos, long leftNanos) {
+        long rounds = Math.min(PAUSE_ROUNDS_MAX, 1L << Math.min(preemptions - 1, 10));
+        // An older call pauses less than its rivals, and keeps time for several more rounds.
+        long shareNanos = Math.max(ROUND_NANOS_MIN, leftNanos / PAUSES_PER_TIME_LEFT);
+        return Math.min(rounds * Math.max(ROUND_NANOS_MIN, lastRoundNanos), shareNanos);
     }
 
     private void endRingWaitIfDue(long nowNanos) {
