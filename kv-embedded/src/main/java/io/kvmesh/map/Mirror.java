@@ -79,7 +79,21 @@ final class Mirror<K, V> extends AbstractMap<K, V> implements KvMirror<K, V> {
 
     @Override
     public @Nullable V remove(Object key) {
-        throw new UnsupportedOperationException("a mirror is read-only; write to its map");
+        throw readOnly();
+    }
+
+    @Override
+    public @Nullable V put(K key, V value) {
+        throw readOnly();
+    }
+
+    @Override
+    public void clear() {
+        throw readOnly();
+    }
+
+    private static UnsupportedOperationException readOnly() {
+        return new UnsupportedOperationException("a mirror is read-only; write to its map");
     }
 
     @Override

@@ -256,7 +256,12 @@ public final class PlainIndexes {
             found = find(all, name);
             if (found == null) {
                 throw new IllegalArgumentException("map '" + map.givenName() + "' has no index '" + name + "'; "
-                        + (all.isEmpty() ? "create it first" : "create it, or take one of " + all));
+                        + (all.isEmpty()
+                                ? "create it first"
+                                : "create it, or take one of "
+                                        + all.stream()
+                                                .map(index -> "'" + index + "'")
+                                                .toList()));
             }
         }
         return catalog.view(map, found, level, isAtomic, () -> catalog.requireStored(map));

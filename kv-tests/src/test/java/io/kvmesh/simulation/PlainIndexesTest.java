@@ -92,6 +92,9 @@ class PlainIndexesTest {
         assertThatThrownBy(() -> indexes.create("city,people,tags")).hasMessageContaining("one field or two");
         assertThatThrownBy(() -> indexes.count(query("city", null, "Rome", null)))
                 .hasMessageContaining("create it");
+        indexes.create("city,people");
+        assertThatThrownBy(() -> indexes.count(query("city", null, "Rome", null)))
+                .hasMessageContaining("'city,people'");
     }
 
     private static void expectResults(PlainIndexes indexes, Object firstKey) {

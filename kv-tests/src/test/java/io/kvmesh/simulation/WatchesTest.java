@@ -101,7 +101,9 @@ class WatchesTest {
         assertThat(mirror).containsOnlyKeys("b", "d");
         cluster.runFor(Duration.ofSeconds(2));
         assertThat(mirror).isEqualTo(Map.of("b", "on"));
-        assertThatThrownBy(() -> mirror.put("a", "on")).isInstanceOf(UnsupportedOperationException.class);
+        assertThatThrownBy(() -> mirror.put("a", "on"))
+                .isInstanceOf(UnsupportedOperationException.class)
+                .hasMessageContaining("write to its map");
         mirror.close();
         assertThatIllegalStateException().isThrownBy(() -> mirror.get("b"));
     }
