@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.kvmesh.KvStore;
 import io.kvmesh.api.Context;
+import io.kvmesh.api.CounterMap;
 import io.kvmesh.api.SetMap;
 import io.kvmesh.api.SiblingMap;
 import io.kvmesh.http.Http.Reply;
@@ -217,5 +218,15 @@ class SiblingRoutesTest {
         assertThat(http.send("PATCH", MAPS + "visits/if", "{'add':1}", "If-Match", "*")
                         .status())
                 .isEqualTo(400);
+    }
+
+    @Test
+    void theHotKeysIncludeThoseOfMapsWithSiblings() {
+        CounterMap<Long> hits = store.counterMap("hits", Long.class);
+        IntStream.range(0, 1_000).forEach(i -> hits.add(7L, 1));
+
+        Reply overview = done("GET", "/api/v1/admin/status", "");
+
+        assertThat(overview.string("hot_keys")).contains("map=hits, key=7,");
     }
 }

@@ -8,9 +8,11 @@ import io.kvmesh.api.HttpLimits;
 import io.kvmesh.api.KvMap;
 import io.kvmesh.http.Http.Reply;
 import io.kvmesh.metrics.MetricList;
+import io.kvmesh.transport.jgroups.Certificates;
 import java.io.IOException;
 import java.net.Socket;
 import java.net.URI;
+import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.nio.charset.StandardCharsets;
@@ -21,6 +23,7 @@ import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
+import javax.net.ssl.SSLContext;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -101,6 +104,53 @@ class WatchRoutesTest {
 
     private static boolean hasWatches(KvStore store, int count) {
         return MetricList.prometheusText(store.admin().metrics()).contains("\nkvmesh_watches " + count + "\n");
+    }
+
+    @Test
+    @Tag("slow")
+    void aStreamShowsTheWritesOfOtherMembersAndResumesOnAnotherOne() throws Exception {
+        try (TestMesh mesh = new TestMesh(directory, 3)) {
+            KvMap<String, String> map = mapOf(mesh.stores.get(2));
+            String token;
+            try (Listener events = new Listener(mesh.http(0), WATCH)) {
+                map.set("first", "1");
+                assertThat(events.nextChange().text("key")).isEqualTo("first");
+                Event progress = events.next();
+                assertThat(progress.name).isEqualTo("progress");
+                token = progress.id;
+            }
+            map.set("missed", "2");
+
+            try (Listener events = new Listener(mesh.http(1), WATCH, "Last-Event-ID", token)) {
+                Event change = events.nextChange();
+                // A resumed watch may repeat an event.
+                change = change.text("key").equals("first") ? events.nextChange() : change;
+                assertThat(List.of(change.text("key"), change.text("value"))).containsExactly("missed", "2");
+            }
+        }
+    }
+
+    @Test
+    @Tag("slow")
+    void eachEventArrivesOverTlsBeforeTheNextOneIsWritten() throws Exception {
+        SSLContext tls = Certificates.selfSigned(directory, "localhost");
+        try (KvStore store = Http.store(directory.resolve("data"))
+                .http("localhost", 0)
+                .httpTls(tls)
+                .open()) {
+            KvMap<String, String> map = mapOf(store);
+            Http http = new Http(
+                    store.httpAddress().orElseThrow(),
+                    HttpClient.newBuilder().sslContext(tls).build());
+            assertThat(http.address()).hasScheme("https");
+            try (Listener events = new Listener(http, WATCH)) {
+                // The second value takes several TLS records.
+                for (String value : List.of("small", "large".repeat(20_000))) {
+                    map.set("k", value);
+                    assertThat(events.nextChange().text("value")).isEqualTo(value);
+                }
+            }
+        }
     }
 
     @Test

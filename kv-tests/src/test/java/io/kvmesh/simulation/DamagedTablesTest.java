@@ -7,9 +7,12 @@ import io.kvmesh.KvStore;
 import io.kvmesh.Seeds;
 import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.CorruptDataException;
+import io.kvmesh.api.Field;
 import io.kvmesh.api.Health;
+import io.kvmesh.api.KeyRange;
 import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.KvException;
+import io.kvmesh.api.KvIndex;
 import io.kvmesh.api.KvMap;
 import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.SimMember;
@@ -478,5 +481,31 @@ class DamagedTablesTest {
         assertThat(quarantined(0)).isEqualTo(1);
         store.close();
         member.kill();
+    }
+
+    @Test
+    void theIndexOfARepairedMemberFindsTheRepairedValuesAndNoOlderOnes() throws IOException {
+        start(3, 1);
+        assertThat(map(0).index(Field.value()).awaitReady(REPAIR_LIMIT)).isTrue();
+        writeAll(0, "old");
+        Set<Path> older = tables(1).keySet();
+        writeAll(0, "new");
+        cluster.member(1).stop();
+        for (Map.Entry<Path, Long> table : tables(1).entrySet()) {
+            if (!older.contains(table.getKey()) && !table.getKey().toString().contains("index")) {
+                cluster.member(1).disk().flipBits(table.getKey(), table.getValue() - 6, 1);
+            }
+        }
+        cluster.member(1).start();
+
+        awaitRepair(1);
+
+        assertThat(cluster.member(1).disk().fileSizesBytes().keySet())
+                .anyMatch(file -> file.toString().contains("quarantine"));
+        KvIndex<String, String, String> own = map(1).with(ConsistencyLevel.ONE).index(Field.value());
+        assertThat(own.awaitReady(REPAIR_LIMIT)).isTrue();
+        cluster.network().isolate(1);
+        assertThat(own.in(KeyRange.prefix("new")).count()).isEqualTo(KEYS);
+        assertThat(own.in(KeyRange.prefix("old")).count()).isZero();
     }
 }

@@ -3,7 +3,9 @@ package io.kvmesh.simulation;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.kvmesh.KvStore;
 import io.kvmesh.api.Admin;
+import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.MemberEvent;
 import io.kvmesh.api.OverloadedException;
 import io.kvmesh.api.Watch;
@@ -74,6 +76,22 @@ class MemberWatchTest {
             assertThatThrownBy(() -> admin(cluster, 0).watchMembers(this::note))
                     .isInstanceOf(OverloadedException.class);
             cluster.finish();
+        }
+    }
+
+    @Test
+    void aStandaloneStoreReportsItselfOnce() {
+        try (SimCluster cluster = SimCluster.of(1).seed(1)) {
+            SimMember member = cluster.member(0);
+            KvStore store = KvStore.open(
+                    KvConfig.builder().directory(member.directory()).build(), member.startProcess());
+
+            store.admin()
+                    .watchMembers(event ->
+                            events.add(event.kind() + " " + event.member().id()));
+            cluster.runFor(Duration.ofSeconds(30));
+
+            assertThat(events).containsExactly("JOINED " + store.admin().nodeId());
         }
     }
 
