@@ -86,7 +86,7 @@ final class FeedService {
         return feeds.size();
     }
 
-    /** Takes a request without blocking. A request that finds a lane full is dropped, and its watch repeats it. */
+    /** Takes a request without blocking. If a queue is full, the request is dropped, and its watch repeats it. */
     void onRequest(NodeId from, ChangeRequest request) {
         MapDescriptor map = request.subject().map();
         try {

@@ -277,7 +277,7 @@ public final class WatchDriver implements KvWatch {
         return item != null;
     }
 
-    /** An error that is no exception is reported by the lane, and the watch goes on as well. */
+    /** The scheduler reports an {@link Error}, and the watch goes on as well. */
     private void tell(Runnable call) {
         try {
             call.run();
