@@ -161,10 +161,18 @@ public final class Kv {
         return exitCode;
     }
 
-    /** Short options can be joined, so a value such as -hello reads as a request for help. */
+    /** Short options can be joined, so a value such as -hello reads as a request for help. So does the value -h. */
     private static void refuseHelpByAccident(ParseResult parsed) {
         List<String> given = parsed.originalArgs();
         boolean showsHelp = parsed.asCommandLineList().stream().anyMatch(CommandLine::isUsageHelpRequested);
+        ParseResult verb = parsed.hasSubcommand() ? parsed.subcommand() : parsed;
+        boolean hasMap = verb.commandSpec().userObject() instanceof Entries.OfMap && verb.hasMatchedPositional(0);
+        if (showsHelp && hasMap && given.contains("-h") && !given.contains("--help")) {
+            throw new ParameterException(
+                    verb.commandSpec().commandLine(),
+                    "nothing was done, since -h may be meant as a key or value; put -- before those that begin with a"
+                            + " dash");
+        }
         if (showsHelp && !given.contains("-h") && !given.contains("--help")) {
             String argument = given.stream()
                     .filter(each -> each.startsWith("-h"))

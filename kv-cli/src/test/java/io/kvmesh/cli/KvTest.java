@@ -260,6 +260,9 @@ class KvTest {
         assertThat(refused.err).contains("'-hello' is no option; put -- before");
         assertThat(written.exitCode).isZero();
         assertThat(dashes).containsEntry("k", "-hello");
+        assertThat(kv("put", "dashes", "k", "-h").exitCode).isEqualTo(Failure.USAGE);
+        assertThat(kv("get", "dashes", "-h").err).contains("put -- before", "'kv get --help'");
+        assertThat(alone("put", "dashes", "--help").out).contains("Usage: kv put");
         assertThat(alone("put", "-h").out).contains("Usage: kv put");
     }
 

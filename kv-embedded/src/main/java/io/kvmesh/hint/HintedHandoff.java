@@ -255,7 +255,7 @@ public final class HintedHandoff {
 
     /**
      * Keeps a write with siblings that no replica has. Unlike other hints it is never dropped for newer ones, and lasts
-     * for as long as no replica can have forgotten a later removal. The write is told as of a stand-in.
+     * for as long as no replica can have forgotten a later removal. The write is acknowledged as by a fallback.
      */
     public void keepOnlyCopy(MapDescriptor map, Key key, Cell cell, MissedWrite.Write write) {
         keep(Hint.ALL_REPLICAS, map, key, cell, true, new HintListener() {

@@ -229,7 +229,7 @@ public final class Membership implements PeerSessions.Listener {
         return view;
     }
 
-    /** Sets the one action that runs on the control lane after each new {@link #view()}. It must not block. */
+    /** Sets the one action that runs on {@code Lane.CONTROL} after each new {@link #view()}. It must not block. */
     public void afterEachView(Runnable action) {
         afterView = action;
     }

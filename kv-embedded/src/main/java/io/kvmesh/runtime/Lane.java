@@ -39,7 +39,7 @@ public enum Lane {
         this.tasksMax = tasksMax;
     }
 
-    /** Whether the lane runs code of the user. Its tasks also run when they still wait at the scheduler's close. */
+    /** Whether the tasks are code of the user. Those also run when they still wait at the scheduler's close. */
     public boolean isOfUser() {
         return this == CALLBACK || this == LISTENER;
     }
