@@ -79,14 +79,27 @@ public interface Admin {
      * Gives up this member's part of the ring: the others fetch what it holds, and take over its hints, while reads and
      * writes go on. Returns at once; when this member's standing in its own {@link #members()} is
      * {@link MemberStanding#NONE}, nothing depends on it any more, and it can be closed. Until then closing it takes
-     * the wish back. A store that is opened again in the directory afterwards joins as any new member does.
+     * the wish back, unless it has the last living replica of a partition.
+     * A store that is opened again in the directory afterwards joins as any new member does.
      *
      * <p>Its maps can still be called when it has left. Then it stands in for no replica, and is
      * {@link MemberStanding#LEAVING} again while it has a hint that no other member has taken.
      *
+     * <p>The last member of a ring does not leave, also if all are told to at once. It logs a warning and stays the
+     * only {@link MemberStanding#MEMBER}, with all keys.
+     *
      * @throws StoreException if the store is alone, so that there is no ring to leave
      */
     void leave();
+
+    /**
+     * Lets {@code close} keep this member in the ring, even if it has the last living replica of a partition. Without
+     * this call such a member first moves its keys to the members that stay. Call it on each member before you close a
+     * whole ring that will be started again on the same directories: then no data moves.
+     *
+     * <p>It holds until the store is closed, and has no effect on a store that is alone.
+     */
+    void keepPlaceOnClose();
 
     /**
      * Takes a member out of the ring that will not come back; others take its place and fetch what it held from the

@@ -100,12 +100,12 @@ public final class ClusterView {
         return new ClusterView(this, newSolitude, self, newAbsence);
     }
 
-    /** The view of a dataless member that uses the quorums of a member in solo mode. */
+    /** The view of a member without keys that uses the quorums of a member in solo mode. */
     ClusterView following(RingFollower.Survivor other) {
         return new ClusterView(this, new Solitude(other.kind(), epoch(), 0), other.node(), absence);
     }
 
-    /** The member that serves while {@link #solitude()} is alone: this one, unless this one is dataless. */
+    /** The member that serves while {@link #solitude()} is alone: this one, unless this one holds no keys. */
     public NodeId survivor() {
         return survivor;
     }

@@ -193,7 +193,8 @@ final class ControlLoop {
 
     void onGossip(PeerId from, GossipMessage message) {
         gossip.onMessage(from, message);
-        if (message instanceof Delta) {
+        if (message instanceof Delta delta) {
+            ring.planner().decommission().onDelta(from, delta);
             ring.onNews();
         }
         publishChanges();

@@ -25,7 +25,6 @@ import io.kvmesh.runtime.Invariants;
 import io.kvmesh.runtime.Lane;
 import io.kvmesh.runtime.RandomSource;
 import io.kvmesh.runtime.Scheduler;
-import io.kvmesh.runtime.Signal;
 import io.kvmesh.transport.Messenger;
 import io.kvmesh.transport.PeerAddress;
 import io.kvmesh.transport.PeerId;
@@ -182,15 +181,9 @@ public final class Membership implements PeerSessions.Listener {
         onLane(() -> whenStarted(running -> running.callTheRoll(RollCall::look)));
     }
 
-    /**
-     * Settles that the others go on without this member, if they need that. The signal fires when it may stop.
-     *
-     * @param hasOwnWrites whether it may have acknowledged writes without a majority
-     */
-    public Signal stepBack(boolean hasOwnWrites) {
-        Signal mayStop = new Signal();
-        onLane(() -> whenStarted(running -> running.callTheRoll(rollCall -> rollCall.stop(mayStop, hasOwnWrites))));
-        return mayStop;
+    /** Takes this member out of the ring, or settles that the others go on without it, as far as they need that. */
+    public void stop(StopRequest request) {
+        onLane(() -> whenStarted(running -> running.callTheRoll(rollCall -> rollCall.stop(request))));
     }
 
     /**

@@ -14,14 +14,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Lets a dataless member follow the changes that are no later state of its ring. Confined to the control thread. It
- * does nothing on other members.
+ * Lets a member without keys follow the changes that are no later state of its ring. Confined to the control thread.
  *
  * <ol>
- *   <li>When the ring has dissolved, or no living member is in it any more, the dataless member goes to the oldest ring
+ *   <li>When the ring has dissolved, or no living member is in it any more, a dataless member goes to the oldest ring
  *       of living members. It has no data to bring, so that ring may be a younger one.
- *   <li>While one member is in {@link Solitude} and no other replica serves, the dataless member uses that member's
- *       quorums. Atomic maps refuse here whenever they refuse there.
+ *   <li>While one member is in {@link Solitude} and no other replica serves, each member without keys uses that
+ *       member's quorums. So does the replacement of a crashed member, which cannot join without a majority. Atomic
+ *       maps refuse here whenever they refuse there.
  * </ol>
  */
 final class RingFollower {
@@ -52,11 +52,11 @@ final class RingFollower {
     }
 
     void look() {
+        RingState own = store.state();
+        views.follow(own == null || own.holders().contains(context.self().node()) ? null : survivorIn(own));
         if (!roster.self().isDataless()) {
             return;
         }
-        RingState own = store.state();
-        views.follow(own == null ? null : survivorIn(own));
         EndpointState guide = guideToOtherRing();
         if (guide != null && !hasAsked) {
             hasAsked = true;

@@ -51,6 +51,7 @@ final class RingPlanner {
     private final Eviction eviction;
     private final RollCall rollCall;
     private final TieBreakerVoter tieBreaker;
+    private final Decommission decommission;
     /** Members that this one was told to take out of the ring. */
     private final SortedSet<NodeId> condemned = new TreeSet<>();
     /** Those who were to join when this member last tried that in this round. */
@@ -84,6 +85,12 @@ final class RingPlanner {
         this.merging = merging;
         this.losses = losses;
         this.eviction = new Eviction(seams, roster, views, losses, tieBreaker);
+        this.decommission = new Decommission(seams, roster, views, this::isAlive, this::isFeasible);
+        rollCall.holdStopWhile(decommission::holdsBack);
+    }
+
+    Decommission decommission() {
+        return decommission;
     }
 
     /** Takes a member out of the ring of which somebody vouches that it is gone, as soon as it can be. */
@@ -114,6 +121,7 @@ final class RingPlanner {
         if (state == null || proposer.isBusy() || store.hasDeferred()) {
             return;
         }
+        decommission.endLeaveOfLastMember(state);
         // Whoever comes back was not gone, and must not be taken out when it is away again some day.
         // An old heartbeat that others pass on lets a dead member seem alive, but makes no session.
         condemned.removeIf(node -> state.standing(node) == null
@@ -155,17 +163,20 @@ final class RingPlanner {
         }
         switch (state.phase()) {
             case FORMING -> formWith(state, candidates(state));
-            case STEADY -> {
-                RingState attended = rollCall.nextProposal(state, hadAllTime());
-                if (attended != null) {
-                    propose(state, attended);
-                } else if (rollCall.allowsMoves(state)) {
-                    begin(state);
-                }
-            }
+            case STEADY -> planInSteadyRing(state);
             case STREAMING -> endStreaming(state);
             case SWITCHED -> finish(state);
             case DISSOLVED -> {}
+        }
+    }
+
+    private void planInSteadyRing(RingState state) {
+        RingState attended = rollCall.nextProposal(state, hadAllTime());
+        RingState next = attended == null ? decommission.proposal(state) : attended;
+        if (next != null) {
+            propose(state, next);
+        } else if (rollCall.allowsMoves(state) || decommission.awaitsJoin(state)) {
+            begin(state);
         }
     }
 
@@ -207,6 +218,7 @@ final class RingPlanner {
             boolean wants = other.status() == EndpointStatus.JOINING
                     && other.ring().epoch().lineage() == state.epoch().lineage()
                     && other.place() != null
+                    && !other.attendance().stopping()
                     && state.standing(other.peer().node()) == null;
             if (wants && roster.state(other.peer().node()) == MemberState.ALIVE) {
                 candidates.add(other);
@@ -303,9 +315,10 @@ final class RingPlanner {
         List<NodeId> witnesses = state.witnesses();
         for (NodeId node : state.seats().keySet()) {
             EndpointState known = roster.endpoint(node);
-            // One that ended before it was out has taken its wish back.
+            // One that ended before it was out has taken its wish back. One that is being closed is decommissioned.
             boolean wants = known != null
                     && isAlive(node)
+                    && !known.attendance().stopping()
                     && known.status() == EndpointStatus.LEAVING
                     && known.ring().epoch().lineage() == state.epoch().lineage();
             // A witness is never lost by itself: without it the others would go on alone when the network is cut.
@@ -381,7 +394,7 @@ final class RingPlanner {
                 .toList();
         if (fetching.isEmpty()) {
             propose(state, state.switched());
-        } else if (rollCall.isCancellationWanted(state)) {
+        } else if (rollCall.isCancellationWanted(state) && !decommission.isUnderWay(state)) {
             LOG.info("A member that joins or leaves is being closed; the ring stays as it was");
             propose(state, state.cancelled());
         } else if (canTakeOutInstead(state)) {

@@ -16,7 +16,6 @@ import io.kvmesh.ring.Attendance;
 import io.kvmesh.ring.Ring;
 import io.kvmesh.ring.RingChange;
 import io.kvmesh.ring.RingState;
-import io.kvmesh.runtime.Signal;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Collection;
@@ -55,6 +54,9 @@ final class RollCall {
     /** By then several pings have gone unanswered. */
     private static final int MISSING_AFTER_INTERVALS = 3;
 
+    /** Behind a partial cut the planner may take back each absence that a closing member proposes. */
+    private static final long STEP_BACK_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
+
     private static final String WAY_OUT =
             "; start what is missing, or call Admin.goOnAlone() to go on with what this member has";
 
@@ -64,14 +66,16 @@ final class RollCall {
     private final MemberRecords records;
     private final TieBreakerVoter tieBreaker;
     private final NodeId self;
-    /** Fires when this member may stop; null until it is being closed. */
-    private @Nullable Signal mayStop;
-    /** Whether it briefs the other one of a pair before it stops, for the sake of writes at ONE. */
-    private boolean hasOwnWrites;
+    /** Null until this member is being closed. */
+    private @Nullable StopRequest stop;
+    /** Asked with each piece of news: the quorums are not changed for a stop that something else holds back. */
+    private Predicate<StopRequest> holdsStopBack = request -> false;
     /** Whether the other one of a pair was seen in this run, and had nothing then that this member lacks. */
     private boolean partnerWasEven;
     /** What was known of the other one of a pair when this member began to be alone. */
     private @Nullable EndpointState partnerBefore;
+    /** When this member was last seen to be going away while it is being closed; null if it was not. */
+    private @Nullable Long goingAwayNanos;
     /** Whether the close of this member has had to wait for a join or leave. */
     private boolean waitedForMove;
     /** Whether the first state of the ring in this run listed this member as away; null before that state. */
@@ -91,10 +95,13 @@ final class RollCall {
         this.self = seams.self().node();
     }
 
-    /** This member is being closed. The signal fires when there is nothing to wait for any more. */
-    void stop(Signal signal, boolean withOwnWrites) {
-        hasOwnWrites = withOwnWrites;
-        mayStop = signal;
+    /** This member is being closed. */
+    void stop(StopRequest request) {
+        stop = request;
+    }
+
+    void holdStopWhile(Predicate<StopRequest> condition) {
+        holdsStopBack = condition;
     }
 
     /**
@@ -127,7 +134,11 @@ final class RollCall {
     }
 
     boolean isStopping() {
-        return mayStop != null;
+        return stop != null;
+    }
+
+    private boolean isSteppingBack() {
+        return stop != null && !stop.mayStop().isFired() && !stop.isHeld();
     }
 
     /** Does what needs no agreement, and tells the others where this member stands. */
@@ -142,7 +153,7 @@ final class RollCall {
         Owed owed = owed();
         AttendanceNote note = new AttendanceNote(
                 seams.listener().isReady(),
-                mayStop != null,
+                stop != null,
                 views.solitude().isApart(),
                 views.solitude().isAlone(),
                 views.solitude().kind() == Solitude.Kind.DECIDED,
@@ -155,14 +166,18 @@ final class RollCall {
         }
         seams.listener().onSettled(state != null && isSettled(state) ? state.epoch() : RingEpoch.NONE);
         String absence = state == null ? "" : describe(state);
-        if (views.absence(absence) && mayStop == null && absence.endsWith(WAY_OUT)) {
+        if (views.absence(absence) && stop == null && absence.endsWith(WAY_OUT)) {
             LOG.warn("Calls are refused: {}", absence);
         }
-        if (mayStop != null && !mayStop.isFired()) {
+        StopRequest request = stop;
+        if (request != null && !request.mayStop().isFired() && !holdsStopBack.test(request)) {
             if (state != null && (isWorthWaiting(state) || isStillCountedOn(state))) {
                 waitedForMove |= state.isChanging();
+                if (state.attendance().misses(self)) {
+                    goingAwayNanos = seams.clock().monotonicNanos();
+                }
             } else {
-                mayStop.fire();
+                request.mayStop().fire();
             }
         }
     }
@@ -336,7 +351,7 @@ final class RollCall {
     /** The state that this member proposes in its own cause, whosever turn it is; null for none. */
     @Nullable
     RingState ownProposal(RingState state) {
-        if (mayStop != null && !mayStop.isFired() && needsCancellation(self, state)) {
+        if (isSteppingBack() && needsCancellation(self, state)) {
             return state.cancelled();
         }
         NodeId partner = partner(state);
@@ -349,7 +364,9 @@ final class RollCall {
                         changing(state, List.of(partner), List.of()).finished());
             }
         }
-        Attendance without = mayStop == null || mayStop.isFired() ? null : withoutSelf(state);
+        long nowNanos = seams.clock().monotonicNanos();
+        boolean pauses = goingAwayNanos != null && nowNanos - goingAwayNanos < STEP_BACK_PAUSE_NANOS;
+        Attendance without = isSteppingBack() && !pauses ? withoutSelf(state) : null;
         return without == null ? null : state.attended(without);
     }
 
@@ -411,8 +428,8 @@ final class RollCall {
                     && sparedVotes(self, state.with(changing)) >= 0
                     && new RingChange(before, after).hasQuorums(node -> node.equals(self) || isReady(node))) {
                 // At a local level the member in another data centre is not waited for, and may lack the last writes.
-                boolean mayLack =
-                        hasOwnWrites || (state.replication().isPerDataCenter() && !before.isInOneDataCenter());
+                boolean mayLack = (stop != null && stop.hasOwnWrites())
+                        || (state.replication().isPerDataCenter() && !before.isInOneDataCenter());
                 return state.isPair() && changing.even() && !mayLack ? changing.finished() : changing;
             }
         }

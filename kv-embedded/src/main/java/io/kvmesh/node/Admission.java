@@ -266,10 +266,12 @@ final class Admission implements PeerSessions.Listener {
                 .filter(node -> !view.isAlive(node))
                 .count();
         int comes = view.ring().contains(view.self()) || config.dataless() ? 0 : 1;
+        // Members that were closed in turn may have left the ring, and join only after this one is open.
+        int expected = ring.changeNumber() == 0
+                ? membership.get().expectedMembers()
+                : Math.min(membership.get().expectedMembers(), ring.seats().size() + comes);
         return view.solitude().isAlone()
-                || (view.servingCount() > 0
-                        && view.servingCount() + comes + witnesses + away
-                                >= membership.get().expectedMembers());
+                || (view.servingCount() > 0 && view.servingCount() + comes + witnesses + away >= expected);
     }
 
     /** Whether the first calls would fail for lack of replicas that are neither heard yet nor known to be dead. */

@@ -243,6 +243,7 @@ final class HealthCheck {
             problems.add(withoutQuorum + " of " + current.ring().partitioner().partitions()
                     + " partitions have too few living replicas for a quorum");
         }
+        problems.addAll(RingAdmin.problemsOf(current));
         for (ClusterView.Member member : current.members().values()) {
             // One that was taken out of the ring, or has left it, is missed by nobody.
             boolean isMissed = ring == null || ring.standing(member.node()) != null;

@@ -78,16 +78,12 @@ import org.slf4j.LoggerFactory;
  *   <li>{@link #start} binds the address, joins the ring, and starts the work in the background.
  *   <li>{@link #awaitReads} fetches what the member lacks after a loss of power or an absence.
  *   <li>Each view that the membership publishes goes to the parts that move data.
- *   <li>{@link #close} lets the others agree to go on without this member, ends the work, and says goodbye.
+ *   <li>{@link #close} runs the {@link PlannedStop}, ends the work, and says goodbye.
  * </ol>
  */
 final class Mesh implements Membership.Listener {
     private static final Logger LOG = LoggerFactory.getLogger(Mesh.class);
 
-    /** How long a member that is closed waits for the others to agree that they go on without it. */
-    private static final long STEP_BACK_NANOS = TimeUnit.SECONDS.toNanos(2);
-    /** How often it waits so long while the ring is changing. Containers are killed after 30 s as a rule. */
-    private static final int STEP_BACK_WAITS_MAX = 10;
     /** How long the opening waits until a member that was away counts again. Later that goes on in the background. */
     private static final long RETURN_NANOS = TimeUnit.SECONDS.toNanos(10);
 
@@ -113,6 +109,7 @@ final class Mesh implements Membership.Listener {
     private final Briefings briefings;
     private final DamageRepair damageRepair;
     private final HintedHandoff handoff;
+    private final PlannedStop plannedStop;
     private final AntiEntropy antiEntropy;
     private final MemberClocks clocks;
     private final Admission admission;
@@ -204,6 +201,7 @@ final class Mesh implements Membership.Listener {
         }
         damageRepair = new DamageRepair(repairSeams);
         handoff = newHandoff(engine, stamps, replica);
+        plannedStop = new PlannedStop(config, environment, engine, membership, givingUp, handoff);
         antiEntropy = newAntiEntropy(engine, stamps);
         clocks = new MemberClocks(environment, messenger, this::view, stamps, config.gossipInterval());
     }
@@ -265,6 +263,10 @@ final class Mesh implements Membership.Listener {
         return handoff;
     }
 
+    PlannedStop plannedStop() {
+        return plannedStop;
+    }
+
     AntiEntropy antiEntropy() {
         return antiEntropy;
     }
@@ -314,30 +316,6 @@ final class Mesh implements Membership.Listener {
         if (reason != null) {
             throw new StoreException(String.valueOf(reason.getMessage()), reason);
         }
-    }
-
-    /** Settles with the others that they go on without this member, if they need that and it does not take long. */
-    private void stepBack(boolean hasOwnWrites) {
-        if (!serving) {
-            return;
-        }
-        Signal mayStop = membership.stepBack(hasOwnWrites);
-        for (int waits = 0; waits < STEP_BACK_WAITS_MAX; waits++) {
-            RingEpoch before = view().epoch();
-            if (await(mayStop, STEP_BACK_NANOS) || isAtRest(view(), before)) {
-                break;
-            }
-        }
-        if (!mayStop.isFired()) {
-            LOG.warn("This member is closed although the others have not agreed to go on without it");
-        }
-    }
-
-    /** Whether the ring has stayed in one state, and no join, leave or change of quorums is under way in it. */
-    private static boolean isAtRest(ClusterView view, RingEpoch before) {
-        return view.epoch().equals(before)
-                && view.otherRing() == null
-                && view.attendance().isFull();
     }
 
     private boolean await(Signal signal, long nanos) {
@@ -514,7 +492,9 @@ final class Mesh implements Membership.Listener {
 
     /** Ends the work in the background, says goodbye to the others, closes the transport, then the node store. */
     void close(Coordinator coordinator) {
-        stepBack(coordinator.hasWrittenLoosely());
+        if (serving && !config.dataless()) {
+            plannedStop.run(coordinator.hasWrittenLoosely());
+        }
         discovery.close();
         clocks.close();
         repairSeams.jobs().close();

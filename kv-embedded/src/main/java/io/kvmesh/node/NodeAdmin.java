@@ -108,6 +108,11 @@ final class NodeAdmin implements Admin {
     }
 
     @Override
+    public void keepPlaceOnClose() {
+        ring.keepPlaceOnClose();
+    }
+
+    @Override
     public void removeMember(String nodeId) {
         ring.removeMember(nodeId);
     }

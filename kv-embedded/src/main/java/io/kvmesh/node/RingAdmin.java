@@ -22,6 +22,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import java.util.TreeSet;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
@@ -150,12 +151,19 @@ final class RingAdmin {
         requireMesh().leaveRing();
     }
 
+    void keepPlaceOnClose() {
+        if (mesh != null) {
+            mesh.plannedStop().keepPlace();
+        }
+    }
+
     void removeMember(String nodeId) {
         Mesh joined = requireMesh();
         ClusterView current = view.get();
         RingState ring = current.ringState();
         Set<NodeId> seated = ring == null ? Set.of() : ring.seats().keySet();
         if (ring == null
+                || !current.survivor().equals(current.self())
                 || current.isDataless(current.self())
                 || (!ring.voters().contains(current.self())
                         && !current.solitude().isAlone())) {
@@ -212,6 +220,35 @@ final class RingAdmin {
                 withoutQuorum,
                 unreachable,
                 under.subList(0, Math.min(under.size(), RingInfo.PARTITIONS_LISTED_MAX)));
+    }
+
+    /** Says which keys only members have that are down, and why this member cannot join: a sentence for each. */
+    static List<String> problemsOf(ClusterView view) {
+        List<String> problems = new ArrayList<>();
+        List<PartitionInfo> unreachable = underReplicated(view).stream()
+                .filter(partition -> partition.alive() == 0)
+                .toList();
+        if (!unreachable.isEmpty()) {
+            Set<NodeId> needed = new TreeSet<>();
+            unreachable.forEach(each -> needed.addAll(view.counting().replicasOf(each.partition())));
+            problems.add(unreachable.size() + " of " + view.ring().partitions()
+                    + " partitions have no living replica: their keys are only in the directories of the members "
+                    + needed + "; start these, or give the keys up with Admin.removeMember");
+        }
+        RingState state = view.ringState();
+        if (state != null
+                && state.isServing()
+                && state.standing(view.self()) == null
+                && !view.isDataless(view.self())) {
+            List<NodeId> down =
+                    state.voters().stream().filter(node -> !view.isAlive(node)).toList();
+            if (2 * down.size() >= state.voters().size()) {
+                problems.add("this member has no place in the ring, and no member can join without a majority:"
+                        + " start the members "
+                        + down + ", or take them out with Admin.removeMember on a member of the ring");
+            }
+        }
+        return problems;
     }
 
     private static RingInfo.Phase phase(ClusterView view) {

@@ -3,7 +3,6 @@ package io.kvmesh.repair;
 import io.kvmesh.api.KvException;
 import io.kvmesh.membership.ClusterView;
 import io.kvmesh.model.MapDescriptor;
-import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.ring.Ring;
 import io.kvmesh.ring.RingState;
@@ -50,6 +49,8 @@ public final class GivingUp {
     private final BitSet handed = new BitSet();
 
     private boolean dropping;
+    /** Whether a pass has tried to hand over every partition since this member has last held any. */
+    private boolean offeredAll;
 
     private long retryNanos = RETRY_NANOS_MIN;
     private @Nullable RingEpoch viewedAt;
@@ -102,7 +103,9 @@ public final class GivingUp {
             viewedAt = current.epoch();
             retryNanos = RETRY_NANOS_MIN;
             // What is written from here on was not handed over.
-            handed.andNot(keptBy(current));
+            BitSet kept = keptBy(current);
+            handed.andNot(kept);
+            offeredAll &= kept.isEmpty();
         }
         job.runSoon();
     }
@@ -118,6 +121,11 @@ public final class GivingUp {
         synchronized (this) {
             return state.equals(nothingLeftAt);
         }
+    }
+
+    /** Whether this member holds no partition, and has offered all that it stores to the living replicas once. */
+    public synchronized boolean hasOfferedAll() {
+        return offeredAll;
     }
 
     /**
@@ -173,13 +181,19 @@ public final class GivingUp {
                 String failure = handOver(partition, check, aside);
                 obstacle = failure == null ? obstacle : "partition " + partition + ": " + failure;
             }
+            endOffers(view);
             dropped = !found.isEmpty() && drop();
         } catch (KvException e) {
             obstacle = String.valueOf(e.getMessage());
+            endOffers(view);
         }
         long pauseNanos = endPass(obstacle);
         // To see that nothing came meanwhile.
         return dropped ? 0 : pauseNanos;
+    }
+
+    private synchronized void endOffers(ClusterView began) {
+        offeredAll = keptBy(began).isEmpty() && keptBy(seams.view().get()).isEmpty();
     }
 
     /** What is stored here and is not this member's. */
@@ -233,10 +247,10 @@ public final class GivingUp {
 
     /** The living replicas get a partition at once, and all get it when all live. Returns why it must stay, or null. */
     private @Nullable String handOver(int partition, HandOverCheck check, List<MapDescriptor> aside) {
-        NodeId absent = absentReplica(partition);
+        String absent = HandOver.absent(seams.view().get(), partition);
         HandOver.Result result = absent == null || !offers.partitions.get(partition)
                 ? check.resultOf(partition).orElseGet(() -> HandOver.run(seams, history, partition, origin(), aside))
-                : HandOver.Result.failed("member " + absent + " is not alive");
+                : HandOver.Result.failed(absent);
         if (result.withTheLiving()) {
             offers.partitions.set(partition);
         }
@@ -257,16 +271,6 @@ public final class GivingUp {
                     partition);
         }
         return result.failure();
-    }
-
-    private @Nullable NodeId absentReplica(int partition) {
-        ClusterView view = seams.view().get();
-        for (NodeId replica : view.ring().replicasOf(partition)) {
-            if (!view.isAlive(replica)) {
-                return replica;
-            }
-        }
-        return null;
     }
 
     /** Whether anything was dropped. */

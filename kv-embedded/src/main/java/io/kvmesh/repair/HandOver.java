@@ -121,10 +121,10 @@ public final class HandOver {
         if (living.isEmpty()) {
             return Result.failed("none of its replicas is alive: " + replicas);
         }
-        return new HandOver(seams, history, partition, replicas, living, origin).run(aside);
+        return new HandOver(seams, history, partition, replicas, living, origin).run(aside, absent(view, partition));
     }
 
-    private Result run(List<MapDescriptor> aside) {
+    private Result run(List<MapDescriptor> aside, @Nullable String absent) {
         try {
             requireUnmoved();
             aside.forEach(this::setAside);
@@ -143,7 +143,7 @@ public final class HandOver {
             if (!seams.view().get().isReadFrom(partition, replicas)) {
                 throw new StoreException("partition " + partition + " got other replicas meanwhile");
             }
-            return new Result(moved.pushed, withheld, absent(replicas, peers), true);
+            return new Result(moved.pushed, withheld, absent, true);
         } catch (KvException e) {
             return new Result(moved.pushed, withheld, e.getMessage());
         }
@@ -208,11 +208,18 @@ public final class HandOver {
         return new Statement(map, partition, 0, view.isSettled(partition) ? replicas : List.of());
     }
 
-    /** Says who was not there; null if all were. */
-    static @Nullable String absent(List<NodeId> replicas, List<NodeId> peers) {
-        List<NodeId> absent = new ArrayList<>(replicas);
-        absent.removeAll(peers);
-        return absent.isEmpty() ? null : "member " + absent.get(0) + " is not alive";
+    /**
+     * Names a replica that is not alive and must get the partition; null if there is none. A replica that is away need
+     * not: the others bring it all that they have before it counts again.
+     */
+    static @Nullable String absent(ClusterView view, int partition) {
+        return view.ring().replicasOf(partition).stream()
+                .filter(node -> !view.isAlive(node))
+                .filter(node ->
+                        view.counts(node, partition) || !view.attendance().misses(node))
+                .findFirst()
+                .map(node -> "member " + node + " is not alive")
+                .orElse(null);
     }
 
     private void requireUnmoved() {

@@ -73,8 +73,7 @@ final class HandOverCheck {
         if (!complete.get(partition) || !isSameChange() || !isUnmoved(partition)) {
             return Optional.empty();
         }
-        String absent = HandOver.absent(began.ring().replicasOf(partition), livingReplicas(partition));
-        return Optional.of(new HandOver.Result(0, 0, absent, true));
+        return Optional.of(new HandOver.Result(0, 0, HandOver.absent(began, partition), true));
     }
 
     private void checkBatchFrom(int first) {

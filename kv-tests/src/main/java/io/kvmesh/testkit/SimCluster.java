@@ -161,12 +161,13 @@ public final class SimCluster implements AutoCloseable {
     }
 
     /**
-     * Closes the stores of all running members in good order.
+     * Closes the stores of all running members in good order. No member leaves the ring.
      *
      * @throws SimulationFailure if a simulated thread failed or is not over
      */
     public void stop() {
         loop.threads().checkAll();
+        running().forEach(member -> member.store().admin().keepPlaceOnClose());
         running().forEach(SimMember::stop);
     }
 

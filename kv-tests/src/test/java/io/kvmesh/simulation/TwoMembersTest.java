@@ -210,6 +210,7 @@ class TwoMembersTest {
     @Tag("slow")
     void theLastOfFiveServesWhatItHolds(int copies) {
         start(5, (index, builder) -> builder.replicationFactor(copies));
+        IntStream.range(1, 5).forEach(member -> admin(member).keepPlaceOnClose());
         cluster.members().subList(1, 5).forEach(SimMember::stop);
         List<Integer> held = IntStream.range(0, KEYS)
                 .filter(key -> admin(0).replicasOf("m", key).contains(admin(0).nodeId()))

@@ -45,6 +45,7 @@ final class Nemesis {
     private final Operator operator;
     private final PriorityQueue<Chore> chores = new PriorityQueue<>();
     private final long originNanos;
+    private final boolean changesRing;
     /** By number of a member: who it is. */
     private final Map<Integer, String> identities = new TreeMap<>();
     /** Members whose disks were emptied. */
@@ -85,6 +86,7 @@ final class Nemesis {
         this.newcomers = newcomers;
         this.cluster = cluster;
         this.settings = settings;
+        changesRing = plan.changesRing();
         network = new NetworkFaults(cluster, settings.slowness());
         disks = new DiskFaults(cluster, settings, losses, random);
         clocks = new ClockFaults(cluster);
@@ -483,6 +485,10 @@ final class Nemesis {
         if (!member.isOpen() || member.isPaused()) {
             kill(member);
             return;
+        }
+        if (!changesRing) {
+            // The checkers of such a run rely on one ring.
+            member.store().admin().keepPlaceOnClose();
         }
         stopping = member.index();
         try {

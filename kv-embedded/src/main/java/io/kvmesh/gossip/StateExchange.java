@@ -1,0 +1,67 @@
+package io.kvmesh.gossip;
+
+import io.kvmesh.gossip.GossipMessage.Delta;
+import io.kvmesh.gossip.GossipMessage.Digest;
+import io.kvmesh.gossip.GossipMessage.DigestEntry;
+import io.kvmesh.gossip.GossipMessage.StateDelta;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.transport.Messenger;
+import io.kvmesh.transport.PeerId;
+import io.kvmesh.transport.Verb;
+import java.util.Collection;
+import java.util.List;
+import java.util.Set;
+import java.util.TreeSet;
+
+/**
+ * Tells other members this member's present state, and learns the state that each of them has after it was told.
+ * Confined to the control lane. Of two members that change their states and then do this, at least one learns of the
+ * other's change.
+ *
+ * <p>It takes no message of its own. The state is followed by a digest that claims an older version of this member and
+ * no version of the receiver. The receiver's reply then has both states, and so is an acknowledgement.
+ */
+public final class StateExchange {
+    private final Messenger messenger;
+    private final Roster roster;
+    private final long version;
+    private final Set<NodeId> acknowledged = new TreeSet<>();
+
+    public StateExchange(Messenger messenger, Roster roster) {
+        this.messenger = messenger;
+        this.roster = roster;
+        this.version = roster.self().version();
+    }
+
+    /** Asks those of some other members that have not acknowledged. May be repeated. */
+    public void ask(Collection<NodeId> members) {
+        EndpointState self = roster.self();
+        byte[] state = GossipCodec.encode(new Delta(List.of(self.deltaSince(0)), List.of()));
+        for (NodeId node : members) {
+            EndpointState other = roster.endpoint(node);
+            if (other != null && !acknowledged.contains(node)) {
+                Digest digest = new Digest(
+                        false, List.of(new DigestEntry(self.peer(), version - 1), new DigestEntry(other.peer(), 0)));
+                messenger.sendOneWay(node, Verb.GOSSIP_DELTA_BACK, state);
+                messenger.sendOneWay(node, Verb.GOSSIP_DIGEST, GossipCodec.encode(digest));
+            }
+        }
+    }
+
+    /** To be called after the delta was merged. */
+    public void onDelta(PeerId from, Delta delta) {
+        if (delta.states().stream().anyMatch(this::isPresentOwnState)) {
+            acknowledged.add(from.node());
+        }
+    }
+
+    public boolean hasAcknowledged(NodeId node) {
+        return acknowledged.contains(node);
+    }
+
+    private boolean isPresentOwnState(StateDelta state) {
+        return state.peer().equals(roster.self().peer())
+                && (state.heartbeat() >= version
+                        || state.fields().values().stream().anyMatch(field -> field.version() >= version));
+    }
+}

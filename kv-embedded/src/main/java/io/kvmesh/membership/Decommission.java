@@ -1,0 +1,362 @@
+package io.kvmesh.membership;
+
+import io.kvmesh.gossip.EndpointState;
+import io.kvmesh.gossip.EndpointState.EndpointStatus;
+import io.kvmesh.gossip.GossipMessage.Delta;
+import io.kvmesh.gossip.Place;
+import io.kvmesh.gossip.Roster;
+import io.kvmesh.gossip.StateExchange;
+import io.kvmesh.membership.StopRequest.Leave;
+import io.kvmesh.model.NodeId;
+import io.kvmesh.ring.Ring;
+import io.kvmesh.ring.RingState;
+import io.kvmesh.ring.RingState.Phase;
+import io.kvmesh.transport.PeerId;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Takes a member that is being closed out of the ring first, if it has the last living replica of a partition or its
+ * directory will not return. Confined to the control lane. The {@link RingPlanner} proposes the states.
+ *
+ * <ol>
+ *   <li>The closing member tells that it stops, and waits for the others to acknowledge: see {@link StateExchange}. So
+ *       of replicas that are closed at the same moment, at least one knows that none of them stays.
+ *   <li>If it has to leave, it asks for that by the status {@code LEAVING}. All closing members that ask leave in one
+ *       change. If that would need members that are down, these leave with them.
+ *   <li>A closing member that need not leave waits for those that do, since they may need its vote or its data.
+ *   <li>The leave is given up at the deadline, when no safe change is possible, and when no other member stays.
+ * </ol>
+ *
+ * <p>While none of this holds the member back, the {@link RollCall} sees to the quorums. Each piece of news is judged
+ * here first, since the close of another member can make this one the last replica.
+ */
+final class Decommission {
+    private static final Logger LOG = LoggerFactory.getLogger(Membership.class);
+    /** The planner of an older release would cancel the leave of a member that is being closed. */
+    private static final int PROTOCOL_MIN = 6;
+    /** After this time a silent member is waited for only if a partition depends on it. */
+    private static final long ACKNOWLEDGEMENT_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
+
+    private static final long RESEND_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+
+    private final MembershipSeams seams;
+    private final Roster roster;
+    private final ViewBuilder views;
+    private final NodeId self;
+    private final Predicate<NodeId> isAlive;
+    private final Predicate<RingState> isFeasible;
+    private @Nullable StateExchange exchange;
+    private long beganNanos;
+    private long askedNanos;
+    /** Whether this member has asked to leave because it is being closed. */
+    private boolean leaving;
+
+    /** What a member that is being closed does next. */
+    private enum Step {
+        WAIT,
+        LEAVE,
+        STOP
+    }
+
+    /** @param obstacle why the member stops although it should leave; null if it need not */
+    private record Verdict(Step step, @Nullable String obstacle) {
+        static final Verdict WAIT = new Verdict(Step.WAIT, null);
+        static final Verdict LEAVE = new Verdict(Step.LEAVE, null);
+        static final Verdict STOP = new Verdict(Step.STOP, null);
+    }
+
+    /**
+     * @param isFeasible whether the change that begins with a state keeps its quorums and can end
+     * @param isAlive whether a member is alive for the purposes of the planner
+     */
+    Decommission(
+            MembershipSeams seams,
+            Roster roster,
+            ViewBuilder views,
+            Predicate<NodeId> isAlive,
+            Predicate<RingState> isFeasible) {
+        this.seams = seams;
+        this.roster = roster;
+        this.views = views;
+        this.self = seams.self().node();
+        this.isAlive = isAlive;
+        this.isFeasible = isFeasible;
+    }
+
+    // The member that is being closed.
+
+    void onDelta(PeerId from, Delta delta) {
+        if (exchange != null) {
+            exchange.onDelta(from, delta);
+        }
+    }
+
+    /** Returns whether the stop is held back. This member's own state must tell already that it stops. */
+    boolean holdsBack(StopRequest request) {
+        RingState state = views.rings().state();
+        if (state == null || !state.isServing()) {
+            request.report(false, Optional.empty());
+            return false;
+        }
+        List<NodeId> silent = unacknowledged(state);
+        if (nowNanos() - beganNanos < ACKNOWLEDGEMENT_NANOS
+                && silent.stream().anyMatch(seams.messenger()::hasSession)) {
+            request.report(true, Optional.empty());
+            return true;
+        }
+        Verdict verdict = judge(request, state, silent);
+        boolean isOverdue = nowNanos() - request.leaveDeadlineNanos() >= 0;
+        Step step = isOverdue ? Step.STOP : verdict.step();
+        String obstacle = isOverdue && verdict.step() == Step.LEAVE ? "the leave took too long" : verdict.obstacle();
+        tell(state, step == Step.LEAVE);
+        request.report(step != Step.STOP, Optional.ofNullable(obstacle).map(reason -> warning(state, reason)));
+        return step != Step.STOP;
+    }
+
+    /** The living members of the ring that are not known to have heard of this close. They are asked again. */
+    private List<NodeId> unacknowledged(RingState state) {
+        StateExchange known = exchange;
+        if (known == null) {
+            known = new StateExchange(seams.messenger(), roster);
+            exchange = known;
+            beganNanos = nowNanos();
+            askedNanos = beganNanos - RESEND_NANOS;
+        }
+        List<NodeId> silent = state.seats().keySet().stream()
+                .filter(node -> !node.equals(self) && isAlive.test(node))
+                .filter(Predicate.not(known::hasAcknowledged))
+                .toList();
+        if (!silent.isEmpty() && nowNanos() - askedNanos >= RESEND_NANOS) {
+            askedNanos = nowNanos();
+            known.ask(silent);
+        }
+        return silent;
+    }
+
+    private Verdict judge(StopRequest request, RingState state, List<NodeId> silent) {
+        Set<NodeId> staying = staying(state);
+        if (request.leave() == Leave.NEVER || (staying.isEmpty() && !hasNewcomer(state))) {
+            return Verdict.STOP;
+        }
+        if (state.standing(self) == null) {
+            // Members that go by the state before still need this one for a quorum.
+            return leaving && !staying.stream().allMatch(node -> knows(node, state)) ? Verdict.WAIT : Verdict.STOP;
+        }
+        if (leaving && state.standing(self) == RingState.Standing.LEAVING) {
+            return Verdict.LEAVE;
+        }
+        if (request.leave() == Leave.ALWAYS || lastReplicas(staying::contains) > 0) {
+            String obstacle = obstacle(request, state, staying);
+            return obstacle == null ? Verdict.LEAVE : new Verdict(Step.STOP, obstacle);
+        }
+        boolean dependsOnSilent = !silent.isEmpty()
+                && !silent.containsAll(staying)
+                && lastReplicas(node -> staying.contains(node) && !silent.contains(node)) > 0;
+        boolean othersLeave = closingLeavers(state).stream().anyMatch(node -> !node.equals(self));
+        return dependsOnSilent || othersLeave ? Verdict.WAIT : Verdict.STOP;
+    }
+
+    /** Why this member cannot leave; null if it can, or may soon be able to. */
+    private @Nullable String obstacle(StopRequest request, RingState state, Set<NodeId> staying) {
+        Optional<NodeId> older = olderMember(state);
+        if (older.isPresent()) {
+            return "member " + older.get() + " runs an older release";
+        }
+        if (request.leave() == Leave.TOO_LARGE) {
+            return "the others cannot fetch its data within the time of a close";
+        }
+        if (request.leave() == Leave.ALWAYS && state.isEphemeral()) {
+            // Such a ring gets over dead members and a lost majority by itself, within seconds.
+            return null;
+        }
+        if (!hasMajority(state)) {
+            return "too few members are alive to change the ring";
+        }
+        boolean mayChangeSoon =
+                !isAtRest(state) || staying.isEmpty() || staying.stream().anyMatch(state.attendance()::misses);
+        List<NodeId> leavers = Stream.concat(Stream.of(self), closingLeavers(state).stream())
+                .distinct()
+                .toList();
+        return mayChangeSoon || plan(state, leavers) != null
+                ? null
+                : "too few replicas of some partitions are alive to move them safely";
+    }
+
+    /** For how many partitions this member counts, while none of their other replicas stays. */
+    private long lastReplicas(Predicate<NodeId> stays) {
+        Ring ring = views.rings().ring();
+        Ring counting = views.rings().counting();
+        return IntStream.range(0, ring.partitions())
+                .filter(partition -> counting.replicasOf(partition).contains(self)
+                        && ring.replicasOf(partition).stream().noneMatch(stays))
+                .count();
+    }
+
+    /** Asks for the leave, or takes back that wish, also one from {@code Admin.leave}. */
+    private void tell(RingState state, boolean leaves) {
+        boolean isIrrevocable = state.standing(self) == null
+                || (state.phase() == Phase.SWITCHED && state.standing(self) == RingState.Standing.LEAVING);
+        if (leaves && !leaving) {
+            LOG.info("This member is being closed, and leaves the ring first");
+        }
+        if (leaves) {
+            leaving = true;
+            roster.tell(EndpointStatus.LEAVING);
+        } else if (!isIrrevocable && roster.self().status() == EndpointStatus.LEAVING) {
+            leaving = false;
+            roster.tell(EndpointStatus.NORMAL);
+        }
+    }
+
+    private String warning(RingState state, String obstacle) {
+        long last = lastReplicas(staying(state)::contains);
+        return "This member is closed without leaving the ring, since " + obstacle + ". "
+                + (last == 0
+                        ? "The others have its keys, and miss it until it is taken out of the ring"
+                        : "It has the last living replica of " + last + " of "
+                                + views.rings().ring().partitions()
+                                + " partitions: their keys are unavailable until it is started again on its directory,"
+                                + " and may be lost if that directory is deleted");
+    }
+
+    // The member whose turn it is to plan.
+
+    /** The leave of members that are being closed, in a steady ring; null if none is due or possible. */
+    @Nullable
+    RingState proposal(RingState state) {
+        List<NodeId> leavers = closingLeavers(state);
+        return leavers.isEmpty() || !isAtRest(state) || staying(state).isEmpty() ? null : plan(state, leavers);
+    }
+
+    /** Whether closing members want to leave, and only members that have not joined yet stay. */
+    boolean awaitsJoin(RingState state) {
+        return !closingLeavers(state).isEmpty()
+                && isAtRest(state)
+                && staying(state).isEmpty();
+    }
+
+    /** Whether a member that is being closed leaves, or waits to. */
+    boolean isUnderWay(RingState state) {
+        return !closingLeavers(state).isEmpty();
+    }
+
+    /** Ends the leave of the only member that holds keys, which has no member to give them to. */
+    void endLeaveOfLastMember(RingState state) {
+        if (roster.self().status() == EndpointStatus.LEAVING
+                && !isStopping(self)
+                && state.phase() == Phase.STEADY
+                && state.holders().equals(List.of(self))
+                && !hasNewcomer(state)) {
+            LOG.warn(
+                    "This member does not leave: it is the last one of the ring. It keeps all keys, and can be closed");
+            roster.tell(EndpointStatus.NORMAL);
+        }
+    }
+
+    /** The change that moves the least: members that are down go only if they would otherwise have to fetch. */
+    private @Nullable RingState plan(RingState state, List<NodeId> leavers) {
+        List<NodeId> down = state.holders().stream().filter(isAlive.negate()).toList();
+        Stream<List<NodeId>> singly =
+                leavers.size() == 1 ? Stream.empty() : leavers.stream().map(List::of);
+        return Stream.concat(Stream.of(leavers), singly)
+                .flatMap(some -> Stream.of(
+                        some, Stream.concat(some.stream(), down.stream()).toList()))
+                .distinct()
+                .map(going -> state.changing(List.of(), going, List.of()))
+                .filter(next -> hasMajority(next) && isFeasible.test(next))
+                .findFirst()
+                .orElse(null);
+    }
+
+    // What gossip tells.
+
+    private List<NodeId> closingLeavers(RingState state) {
+        return state.seats().keySet().stream()
+                .filter(node -> {
+                    EndpointState told = roster.endpoint(node);
+                    return told != null
+                            && told.status() == EndpointStatus.LEAVING
+                            && told.attendance().stopping()
+                            && told.protocol() >= PROTOCOL_MIN
+                            && isAlive.test(node);
+                })
+                .toList();
+    }
+
+    /** The living members that hold keys, or are fetching them, and are not being closed. */
+    private Set<NodeId> staying(RingState state) {
+        return state.seats().values().stream()
+                .filter(seat -> !seat.member().isWitness())
+                .map(seat -> seat.member().node())
+                .filter(node -> isAlive.test(node) && !isStopping(node))
+                .collect(Collectors.toCollection(TreeSet::new));
+    }
+
+    /** Whether a member is about to ask for a place with keys. It may not have learned of the ring yet. */
+    private boolean hasNewcomer(RingState state) {
+        return roster.endpoints().stream().anyMatch(told -> {
+            NodeId node = told.peer().node();
+            Place place = told.place();
+            boolean wantsKeys = place == null
+                    || (place.weight() > 0
+                            && place.replaces() == null
+                            && (told.status() == EndpointStatus.JOINING || told.status() == EndpointStatus.NORMAL));
+            return wantsKeys
+                    && state.standing(node) == null
+                    && isAlive.test(node)
+                    && !isStopping(node)
+                    && seams.messenger().hasSession(node)
+                    && (told.ring().isNone()
+                            || told.ring().epoch().lineage() == state.epoch().lineage());
+        });
+    }
+
+    /** Whether no change is under way, and no living member has writes that it acknowledged alone. */
+    private boolean isAtRest(RingState state) {
+        return state.phase() == Phase.STEADY
+                && state.attendance().next() == null
+                && state.holders().stream()
+                        .filter(isAlive)
+                        .map(roster::endpoint)
+                        .noneMatch(told -> told != null && told.attendance().apart());
+    }
+
+    private boolean hasMajority(RingState state) {
+        List<NodeId> voters = state.voters();
+        return 2 * voters.stream().filter(isAlive).count() > voters.size();
+    }
+
+    private Optional<NodeId> olderMember(RingState state) {
+        return state.seats().keySet().stream()
+                .filter(node -> {
+                    int version = seams.messenger().versionWith(node);
+                    return !node.equals(self) && isAlive.test(node) && version != 0 && version < PROTOCOL_MIN;
+                })
+                .findFirst();
+    }
+
+    private boolean isStopping(NodeId node) {
+        EndpointState told = roster.endpoint(node);
+        return told != null && told.attendance().stopping();
+    }
+
+    private boolean knows(NodeId node, RingState state) {
+        EndpointState told = roster.endpoint(node);
+        return told == null || !state.epoch().isAfter(told.ring().epoch());
+    }
+
+    private long nowNanos() {
+        return seams.clock().monotonicNanos();
+    }
+}

@@ -1,0 +1,67 @@
+package io.kvmesh.membership;
+
+import io.kvmesh.runtime.Signal;
+import java.util.Optional;
+
+/** The close of a member, as the closing thread and the control lane share it. Safe for any thread. */
+public final class StopRequest {
+    private final Leave leave;
+    private final boolean hasOwnWrites;
+    private final long leaveDeadlineNanos;
+    private final Signal mayStop = new Signal();
+    private volatile boolean held;
+    private volatile Optional<String> warning = Optional.empty();
+
+    /** When the member leaves the ring before it stops. */
+    public enum Leave {
+        /** The whole ring is being closed, as the user says. */
+        NEVER,
+        IF_LAST_REPLICA,
+        /** It would if it were the last replica, but has more data than the others can fetch in time. */
+        TOO_LARGE,
+        /** Its directory is not opened again. */
+        ALWAYS
+    }
+
+    /**
+     * @param hasOwnWrites whether the member may have acknowledged writes without a majority
+     * @param leaveDeadlineNanos the monotonic time at which a leave is given up
+     */
+    public StopRequest(Leave leave, boolean hasOwnWrites, long leaveDeadlineNanos) {
+        this.leave = leave;
+        this.hasOwnWrites = hasOwnWrites;
+        this.leaveDeadlineNanos = leaveDeadlineNanos;
+    }
+
+    /** Fires when there is nothing to wait for any more. */
+    public Signal mayStop() {
+        return mayStop;
+    }
+
+    /** Whether the stop waits for a leave, or for the acknowledgements of other members. */
+    public boolean isHeld() {
+        return held;
+    }
+
+    /** What is at stake if the member stops now; empty if nothing is. */
+    public Optional<String> warning() {
+        return warning;
+    }
+
+    Leave leave() {
+        return leave;
+    }
+
+    boolean hasOwnWrites() {
+        return hasOwnWrites;
+    }
+
+    long leaveDeadlineNanos() {
+        return leaveDeadlineNanos;
+    }
+
+    void report(boolean isHeld, Optional<String> newWarning) {
+        warning = newWarning;
+        held = isHeld;
+    }
+}

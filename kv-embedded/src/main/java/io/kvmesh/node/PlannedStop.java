@@ -1,0 +1,164 @@
+package io.kvmesh.node;
+
+import io.kvmesh.api.KvConfig;
+import io.kvmesh.hint.HintedHandoff;
+import io.kvmesh.membership.ClusterView;
+import io.kvmesh.membership.Membership;
+import io.kvmesh.membership.StopRequest;
+import io.kvmesh.membership.StopRequest.Leave;
+import io.kvmesh.model.RingEpoch;
+import io.kvmesh.repair.GivingUp;
+import io.kvmesh.ring.RingState;
+import io.kvmesh.runtime.Signal;
+import io.kvmesh.storage.StorageEngine;
+import java.util.concurrent.TimeUnit;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The first part of a close, in which the member still serves the others. Run by the thread that closes the store.
+ *
+ * <ol>
+ *   <li>Tell the membership, which takes this member out of the ring or lets the others agree to go on without it.
+ *   <li>Wait for that, as long as something happens and the deadline allows.
+ *   <li>After a leave, wait until the replicas have been offered what is stored here, and others have the hints.
+ * </ol>
+ */
+final class PlannedStop {
+    private static final Logger LOG = LoggerFactory.getLogger(Mesh.class);
+
+    /** Containers are killed after 30 s as a rule, and the rest of the close needs some of that. */
+    private static final long STOP_NANOS = TimeUnit.SECONDS.toNanos(20);
+    /** Leaves time to cancel the change, and to agree on the quorums instead. */
+    private static final long LEAVE_NANOS = TimeUnit.SECONDS.toNanos(17);
+    /** If the ring is at rest for so long, the others are not going to agree. */
+    private static final long AT_REST_NANOS = TimeUnit.SECONDS.toNanos(2);
+
+    private static final long LOOK_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+    private static final long HAND_OVER_LOOK_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
+
+    private final KvConfig config;
+    private final Environment environment;
+    private final StorageEngine engine;
+    private final Membership membership;
+    private final GivingUp givingUp;
+    private final HintedHandoff handoff;
+    private volatile boolean keepsPlace;
+
+    PlannedStop(
+            KvConfig config,
+            Environment environment,
+            StorageEngine engine,
+            Membership membership,
+            GivingUp givingUp,
+            HintedHandoff handoff) {
+        this.config = config;
+        this.environment = environment;
+        this.engine = engine;
+        this.membership = membership;
+        this.givingUp = givingUp;
+        this.handoff = handoff;
+    }
+
+    /** See {@link io.kvmesh.api.Admin#keepPlaceOnClose}. Any thread. */
+    void keepPlace() {
+        keepsPlace = true;
+    }
+
+    /** @param hasOwnWrites whether this member may have acknowledged writes without a majority */
+    void run(boolean hasOwnWrites) {
+        long beganNanos = nowNanos();
+        Leave leave = leave();
+        boolean mayLeave = leave == Leave.ALWAYS || (leave == Leave.IF_LAST_REPLICA && isInRing(membership.view()));
+        if (mayLeave) {
+            // Takes effect only when this member is out of the ring.
+            handoff.leave();
+        }
+        StopRequest request = new StopRequest(leave, hasOwnWrites, beganNanos + LEAVE_NANOS);
+        membership.stop(request);
+        awaitAgreement(request, beganNanos);
+        if (request.warning().isPresent()) {
+            LOG.warn("{}", request.warning().get());
+        } else if (!request.mayStop().isFired()) {
+            LOG.warn("This member is closed although the others have not agreed to go on without it");
+        }
+        if (mayLeave) {
+            // The replicas have every write that a quorum has, so a rolling update does not wait for the comparison.
+            boolean offersCells =
+                    leave != Leave.ALWAYS || hasOwnWrites || membership.view().isMerging();
+            awaitHandOver(offersCells, beganNanos + STOP_NANOS);
+        }
+    }
+
+    private Leave leave() {
+        if (keepsPlace) {
+            return Leave.NEVER;
+        }
+        if (config.leavesOnClose()) {
+            return Leave.ALWAYS;
+        }
+        long storedBytes = engine.maps().stream()
+                .mapToLong(map -> engine.storedBytes(map.id()))
+                .sum();
+        long fetchers = Math.max(1, membership.view().aliveCount() - 1);
+        long seconds = storedBytes / fetchers / config.streamBytesPerSecond();
+        return seconds > TimeUnit.NANOSECONDS.toSeconds(LEAVE_NANOS) ? Leave.TOO_LARGE : Leave.IF_LAST_REPLICA;
+    }
+
+    private void awaitAgreement(StopRequest request, long beganNanos) {
+        RingEpoch epoch = membership.view().epoch();
+        long restsSinceNanos = beganNanos;
+        while (!await(request.mayStop(), LOOK_NANOS)
+                && nowNanos() - beganNanos < STOP_NANOS
+                && nowNanos() - restsSinceNanos < AT_REST_NANOS) {
+            ClusterView view = membership.view();
+            // The short wait for acknowledgements is part of the time at rest.
+            boolean isHeldForLeave = request.isHeld() && nowNanos() - beganNanos > AT_REST_NANOS / 2;
+            if (isHeldForLeave || !isAtRest(view, epoch)) {
+                epoch = view.epoch();
+                restsSinceNanos = nowNanos();
+            }
+            if (request.isHeld()) {
+                // Ticks of gossip may be too rare for the deadlines of a close.
+                membership.onAttendanceNews();
+            }
+        }
+    }
+
+    /** Whether the ring has stayed in one state, and no join, leave or change of quorums is under way in it. */
+    private static boolean isAtRest(ClusterView view, RingEpoch before) {
+        return view.epoch().equals(before)
+                && view.otherRing() == null
+                && view.attendance().isFull();
+    }
+
+    private void awaitHandOver(boolean offersCells, long deadlineNanos) {
+        while (hasRecipients(membership.view())
+                && ((offersCells && !givingUp.hasOfferedAll())
+                        || handoff.handingOn().isPresent())) {
+            if (nowNanos() - deadlineNanos >= 0) {
+                LOG.warn("This member has left the ring, but is closed before it has handed over all cells and hints");
+                return;
+            }
+            await(new Signal(), HAND_OVER_LOOK_NANOS);
+        }
+    }
+
+    private static boolean hasRecipients(ClusterView view) {
+        return !isInRing(view) && view.servingCount() > 0;
+    }
+
+    private static boolean isInRing(ClusterView view) {
+        RingState state = view.ringState();
+        return state != null && state.standing(view.self()) != null;
+    }
+
+    private boolean await(Signal signal, long nanos) {
+        environment.blocking().awaitInterrupted(signal, nowNanos() + nanos);
+        return signal.isFired();
+    }
+
+    private long nowNanos() {
+        return environment.clock().monotonicNanos();
+    }
+}
