@@ -59,6 +59,9 @@
     <archunit.version>1.5.0</archunit.version>
     <guava.version>33.5.0-jre</guava.version>
     <postgresql.version>42.7.13</postgresql.version>
+    <kubernetes.version>24.0.0</kubernetes.version>
+    <gson.version>2.13.2</gson.version>
+    <snakeyaml.version>2.5</snakeyaml.version>
     <lincheck.version>3.7</lincheck.version>
     <errorprone.version>2.42.0</errorprone.version>
     <nullaway.version>0.14.3</nullaway.version>

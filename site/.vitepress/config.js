@@ -31,7 +31,7 @@ export default {
     ],
     sidebar: [
       { text: 'Using', items: ['getting-started', 'maps', 'indexes', 'watches', 'siblings', 'consistency', 'http', 'settings', 'testing'].map(page) },
-      { text: 'Running', items: ['operating', 'production', 'security', 'monitoring', 'cli'].map(page) },
+      { text: 'Running', items: ['deploying', 'operating', 'production', 'security', 'monitoring', 'cli'].map(page) },
       { text: 'Inside', items: ['architecture', 'protocol', 'internals', 'benchmarks', 'contributing', 'glossary'].map(page) },
       folder('Decisions', 'decisions'),
       folder('Formats', 'formats'),
