@@ -23,10 +23,7 @@ final class MemberLoad {
     private LatencyHistogram reads = new LatencyHistogram();
     private LatencyHistogram writes = new LatencyHistogram();
     private volatile boolean stopped;
-    /** When the first call began that failed, and when the last one ended. */
-    private long failingSinceNanos;
-
-    private long failingUntilNanos;
+    private final CallOutcomes outcomes = new CallOutcomes(System.nanoTime());
 
     private static final int FAULTS_MAX = 10;
 
@@ -84,11 +81,17 @@ final class MemberLoad {
     synchronized String window() {
         String words = "reads=" + reads.encode() + " writes=" + writes.encode() + " failures="
                 + failures.toString().replace(" ", "") + " faults=" + faults.size() + " failingMillis="
-                + (failures.isEmpty() ? 0 : (failingUntilNanos - failingSinceNanos) / 1_000_000);
+                + outcomes.failingMillis();
         reads = new LatencyHistogram();
         writes = new LatencyHistogram();
         failures.clear();
+        outcomes.reset(System.nanoTime());
         return words;
+    }
+
+    /** Of the calls since the last {@link #window}. */
+    CallOutcomes outcomes() {
+        return outcomes;
     }
 
     synchronized List<String> faults() {
@@ -155,11 +158,11 @@ final class MemberLoad {
         long beganNanos = System.nanoTime();
         try {
             call.run();
+            outcomes.onSuccess(beganNanos, System.nanoTime());
             return true;
         } catch (KvException e) {
             synchronized (this) {
-                failingSinceNanos = failures.isEmpty() ? beganNanos : failingSinceNanos;
-                failingUntilNanos = System.nanoTime();
+                outcomes.onFailure(beganNanos, System.nanoTime(), e);
                 failures.merge(e.getClass().getSimpleName(), 1L, Long::sum);
             }
             return false;

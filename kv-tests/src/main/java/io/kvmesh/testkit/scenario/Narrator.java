@@ -1,6 +1,7 @@
 package io.kvmesh.testkit.scenario;
 
 import java.io.PrintStream;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
@@ -11,6 +12,7 @@ final class Narrator {
     private final PrintStream out;
     private final long startNanos = System.nanoTime();
     private final List<String> findings = new ArrayList<>();
+    private final List<String> figures = new ArrayList<>();
     private int step;
     private int failed;
 
@@ -41,10 +43,26 @@ final class Narrator {
         out.printf(Locale.ROOT, "%6.1f s     %s%n", seconds(), finding);
     }
 
+    /** Sets what was measured in each turn beside its aim. A miss fails nothing, since it depends on the machine. */
+    void figure(String name, List<Long> millisOfTurns, Duration aim) {
+        List<Long> sorted = millisOfTurns.stream().sorted().toList();
+        long longest = sorted.get(sorted.size() - 1);
+        figures.add(String.format(
+                Locale.ROOT,
+                "%s in %d turns: median %,d ms, longest %,d ms; the aim of %d s is %s",
+                name,
+                sorted.size(),
+                sorted.get(sorted.size() / 2),
+                longest,
+                aim.toSeconds(),
+                longest <= aim.toMillis() ? "met" : "MISSED"));
+    }
+
     /** Prints what was found, and returns whether all was as expected. */
     boolean summary(String name) {
         out.println("Summary of " + name + ":");
         findings.forEach(finding -> out.println("  " + finding));
+        figures.forEach(figure -> out.println("       " + figure));
         out.printf(
                 Locale.ROOT,
                 "RESULT scenario=%s seconds=%.1f expectations=%d failed=%d%n",

@@ -9,19 +9,22 @@ import java.util.stream.Collectors;
 /** The command line that plays a failure with real processes, and tells what happens. Stateless. */
 public final class Scenario {
     private static final String ALL = "all";
-    private static final int RECORDS_DEFAULT = 10_000;
     private static final int RECORDS_MIN = 100;
     private static final int RECORDS_MAX = 1_000_000;
+    private static final int TURNS_DEFAULT = 10;
+    private static final int TURNS_MAX = 100;
     private static final String USAGE = """
-            usage: scenario NAME [--records N]
+            usage: scenario NAME [--records N] [--turns N]
               Starts members in separate JVMs on this machine, does them the harm of the name, tells what happens line
               by line, and sums up. The exit status is 1 if something was not as it should be.
               --records N   how many records of 1000 bytes there are, from 100 to 1000000 (default 10000;
-                            1000000 for deploy and deploy-killed)
+                            1000000 for deploy and deploy-killed; 100000 for pod-killed and the rolling updates)
+              --turns N     how often the stories from pair-killed on repeat their fault, from 1 to 100 (default 10).
+                            They print a time beside its aim, and a missed aim does not change the exit status
               NAME is all or one of
             """
             + List.of(Story.values()).stream()
-                    .map(story -> String.format("    %-18s%s%n", story.label(), story.title()))
+                    .map(story -> String.format("    %-20s%s%n", story.label(), story.title()))
                     .collect(Collectors.joining());
 
     private Scenario() {}
@@ -39,15 +42,13 @@ public final class Scenario {
             throw new UsageException("the name of a scenario is missing");
         }
         List<Story> stories = stories(arguments.get(0));
-        int records = Arguments.of(arguments.subList(1, arguments.size()), List.of("--records"))
-                .number(
-                        "--records",
-                        arguments.get(0).startsWith("deploy") ? RECORDS_MAX : RECORDS_DEFAULT,
-                        RECORDS_MIN,
-                        RECORDS_MAX);
+        Arguments options = Arguments.of(arguments.subList(1, arguments.size()), List.of("--records", "--turns"));
+        int recordsDefault = stories.size() == 1 ? stories.get(0).recordsDefault() : Story.RECORDS_DEFAULT;
+        int records = options.number("--records", recordsDefault, RECORDS_MIN, RECORDS_MAX);
+        int turns = options.number("--turns", TURNS_DEFAULT, 1, TURNS_MAX);
         boolean well = true;
         for (Story story : stories) {
-            well &= play(story, records, out);
+            well &= play(story, records, turns, out);
         }
         return well;
     }
@@ -58,11 +59,11 @@ public final class Scenario {
                 : List.of(Story.of(name).orElseThrow(() -> new UsageException("there is no scenario '" + name + "'")));
     }
 
-    private static boolean play(Story story, int records, PrintStream out) {
+    private static boolean play(Story story, int records, int turns, PrintStream out) {
         Narrator narrator = new Narrator(out);
         narrator.title(story.title());
-        try (ScenarioMesh mesh = new ScenarioMesh(story.places())) {
-            story.play(mesh, narrator, records);
+        try (ScenarioMesh mesh = new ScenarioMesh(story.places(turns))) {
+            story.play(mesh, narrator, records, turns);
         }
         return narrator.summary(story.label());
     }

@@ -7,7 +7,10 @@ import io.kvmesh.api.HintsInfo.TargetHints;
 import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.KvMap;
 import io.kvmesh.api.MemberInfo;
+import io.kvmesh.api.MemberStanding;
+import io.kvmesh.api.MemberState;
 import io.kvmesh.api.RepairResult;
+import io.kvmesh.api.RingInfo;
 import io.kvmesh.api.StorageInfo;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.node.Environment;
@@ -20,11 +23,13 @@ import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Objects;
 import java.util.StringJoiner;
 import java.util.TreeMap;
 import java.util.zip.GZIPInputStream;
@@ -41,16 +46,21 @@ final class ScenarioMember {
     private static final int FILLERS = 8;
     private static final int VERIFIERS = 8;
     private static final int COPIES_EACH = 3;
+    private static final int PERMITS = 1_000;
     private static final int PLACES_AT_ONCE = 500;
 
     private final ChildLink link;
     private final KvStore store;
     private final CountingTransport.Counters counters;
+    private final Map<String, String> settings;
+    private final Map<String, Trickle> trickles = new TreeMap<>();
     private @Nullable Records records;
     private @Nullable MemberLoad load;
     private long[] mark = new long[0];
 
-    private ScenarioMember(ChildLink link, KvStore store, CountingTransport.Counters counters) {
+    private ScenarioMember(
+            ChildLink link, KvStore store, CountingTransport.Counters counters, Map<String, String> settings) {
+        this.settings = settings;
         this.link = link;
         this.store = store;
         this.counters = counters;
@@ -69,11 +79,14 @@ final class ScenarioMember {
         }
         try (KvStore store = opened) {
             link.answer("ready", store.admin().nodeId());
-            new ScenarioMember(link, store, counters).serve();
+            new ScenarioMember(link, store, counters, settings).serve();
         }
     }
 
-    private static KvStore open(Map<String, String> settings, CountingTransport.Counters counters) {
+    private static KvConfig.Builder builder(Map<String, String> settings) {
+        if (settings.containsKey("setUp")) {
+            return SetUp.valueOf(Words.text(settings, "setUp")).builder(Path.of(Words.text(settings, "shared")));
+        }
         KvConfig.Builder builder = KvConfig.builder();
         if (settings.containsKey("dataCenter")) {
             builder.dataCenter(Words.text(settings, "dataCenter"))
@@ -81,12 +94,16 @@ final class ScenarioMember {
         } else {
             builder.consistency(ConsistencyLevel.QUORUM, ConsistencyLevel.QUORUM);
         }
-        KvConfig config = builder.directory(Path.of(Words.text(settings, "directory")))
-                .cluster("scenario")
-                .goOnAloneAfter(Deployment.GO_ON_ALONE_AFTER)
-                .bind("127.0.0.1", Words.integer(settings, "port"))
+        return builder.goOnAloneAfter(Deployment.GO_ON_ALONE_AFTER)
                 .seeds(Words.text(settings, "seeds").split(",", -1))
-                .expectMembers(Words.integer(settings, "expect"))
+                .expectMembers(Words.integer(settings, "expect"));
+    }
+
+    private static KvStore open(Map<String, String> settings, CountingTransport.Counters counters) {
+        KvConfig config = builder(settings)
+                .directory(Path.of(Words.text(settings, "directory")))
+                .cluster("scenario")
+                .bind("127.0.0.1", Words.integer(settings, "port"))
                 .build();
         Environment made = ProductionEnvironment.create(config);
         return KvStore.open(
@@ -133,11 +150,19 @@ final class ScenarioMember {
                                 Words.integer(words, "perSecond"));
                 yield "";
             }
-            case "end" -> {
-                load().stop();
+            case "trickle" -> startTrickles();
+            case "end" -> endCalls();
+            case "window" -> {
+                trickles.values().forEach(trickle -> trickle.outcomes().reset(System.nanoTime()));
+                yield load().window();
+            }
+            case "fault" -> {
+                Instances.ALL_KINDS.forEach(kind -> outcomes(kind).onFault(System.nanoTime()));
                 yield "";
             }
-            case "window" -> load().window();
+            case "outcomes" -> outcomes(Words.text(words, "kind")).words();
+            case "faults" -> "count=" + load().faults().size();
+            case "isWhole" -> Boolean.toString(isWhole(store.admin(), Words.integer(words, "members")));
             case "verify" -> {
                 load().verify(VERIFIERS);
                 yield load().window() + " first="
@@ -172,9 +197,52 @@ final class ScenarioMember {
             case "health" ->
                 admin.health().status() + " " + String.join("; ", admin.health().problems());
             case "damaged" -> Long.toString(admin.storage().disk().damagedSstableCount());
+            case "isReady" -> Boolean.toString(admin.health().ready());
             case "isSafe" -> Boolean.toString(admin.isSafe());
             default -> throw new IllegalArgumentException("unknown command '" + verb + "'");
         };
+    }
+
+    private String startTrickles() {
+        Path holds = Path.of(Words.text(settings, "shared"), Instances.HOLDS);
+        trickles.put(Instances.LOCK, new Trickle(Instances.LOCK, () -> LockHolds.tryToHold(store, holds)));
+        // The limiter is asked for in each call, so that a failure to open it counts as a failed call.
+        trickles.put(
+                Instances.LIMITER,
+                new Trickle(
+                        Instances.LIMITER,
+                        () -> store.rateLimiter("logins", PERMITS, Duration.ofSeconds(1))
+                                .tryAcquire()));
+        trickles.values().forEach(Trickle::start);
+        return "";
+    }
+
+    private String endCalls() throws InterruptedException {
+        load().stop();
+        for (Trickle trickle : trickles.values()) {
+            trickle.stop();
+        }
+        return "";
+    }
+
+    private CallOutcomes outcomes(String kind) {
+        return kind.equals(Instances.MAP)
+                ? load().outcomes()
+                : Objects.requireNonNull(trickles.get(kind), kind).outcomes();
+    }
+
+    /** Whether the ring is at rest with so many members, all alive. */
+    private static boolean isWhole(Admin admin, int count) {
+        RingInfo ring = admin.ring();
+        List<MemberInfo> inRing = admin.members().stream()
+                .filter(member -> member.standing() != MemberStanding.NONE)
+                .toList();
+        return ring.phase() == RingInfo.Phase.STEADY
+                && admin.away().isEmpty()
+                && inRing.size() == count
+                && inRing.stream()
+                        .allMatch(member ->
+                                member.standing() == MemberStanding.MEMBER && member.state() == MemberState.ALIVE);
     }
 
     /** The records are shared among members: each writes and reads its own. */

@@ -8,8 +8,10 @@ import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
@@ -64,14 +66,34 @@ final class ScenarioMesh implements AutoCloseable {
 
     /** Starts the process of a member and does not wait for it. */
     void launch(int number, int expected, String... more) {
-        ChildJvm member = ChildJvm.of("member-" + number, ScenarioMember.class)
+        keep(
+                number,
+                jvm(number)
+                        .arguments("seeds=" + LocalPorts.addresses(ports), "expect=" + expected)
+                        .arguments(arguments.toArray(String[]::new))
+                        .arguments(more)
+                        .start());
+    }
+
+    /** Starts a member with a set-up of the manual. It lives for seconds, so the quick compiler serves it best. */
+    void launch(int number, SetUp setUp) {
+        keep(
+                number,
+                jvm(number)
+                        .jvmArguments("-XX:TieredStopAtLevel=1")
+                        .arguments("setUp=" + setUp, "shared=" + directory)
+                        .unhurried()
+                        .start());
+    }
+
+    private ChildJvm.Builder jvm(int number) {
+        return ChildJvm.of("member-" + number, ScenarioMember.class)
                 .jvmArguments("-XX:+UseSerialGC", "-Xmx512m", "-XX:+IgnoreUnrecognizedVMOptions")
                 .jvmArguments("--enable-native-access=ALL-UNNAMED")
-                .arguments("directory=" + directoryOf(number), "port=" + ports.get(number))
-                .arguments("seeds=" + LocalPorts.addresses(ports), "expect=" + expected)
-                .arguments(arguments.toArray(String[]::new))
-                .arguments(more)
-                .start();
+                .arguments("directory=" + directoryOf(number), "port=" + ports.get(number));
+    }
+
+    private void keep(int number, ChildJvm member) {
         synchronized (members) {
             if (closed) {
                 member.close();
@@ -83,6 +105,26 @@ final class ScenarioMesh implements AutoCloseable {
 
     void awaitReady(int number) {
         identities.put(number, member(number).await("ready", PATIENCE));
+    }
+
+    /** Replaces the file {@link SetUp#ADDRESSES} at one stroke, since members read it at any time. */
+    void publishAddresses(Collection<Integer> numbers) {
+        List<String> addresses =
+                numbers.stream().map(number -> "127.0.0.1:" + ports.get(number)).toList();
+        try {
+            Path written = Files.write(directory.resolve(SetUp.ADDRESSES + ".new"), addresses);
+            Files.move(written, directory.resolve(SetUp.ADDRESSES), StandardCopyOption.ATOMIC_MOVE);
+        } catch (IOException e) {
+            throw new UncheckedIOException("cannot publish the addresses", e);
+        }
+    }
+
+    Path directory() {
+        return directory;
+    }
+
+    void deleteDirectoryOf(int number) {
+        delete(directoryOf(number));
     }
 
     Path directoryOf(int number) {
@@ -190,6 +232,10 @@ final class ScenarioMesh implements AutoCloseable {
             closed = true;
             members.values().forEach(ChildJvm::close);
         }
+        delete(directory);
+    }
+
+    private static void delete(Path directory) {
         try (Stream<Path> paths = Files.walk(directory)) {
             for (Path path : paths.sorted(Comparator.reverseOrder()).toList()) {
                 Files.delete(path);

@@ -12,7 +12,16 @@ enum Story {
     HOT_KEY(3, "Everybody asks for one key, and then a member that holds it hangs."),
     DATA_CENTER_LOST(6, "A data centre of three members is lost, and comes back."),
     DEPLOY(2, "Two members are closed and started in turn, five times each."),
-    DEPLOY_KILLED(2, "Two members are killed and started in turn, five times each.");
+    DEPLOY_KILLED(2, "Two members are killed and started in turn, five times each."),
+    PAIR_KILLED(2, "One of two members with default settings is killed."),
+    TIE_BREAKER_KILLED(2, "One of two members with a tie-breaker is killed."),
+    TIE_BREAKER_CUT(2, "Two members with a tie-breaker are cut off from each other."),
+    POD_KILLED(3, "One of three ephemeral members is killed, and replaced by an empty one."),
+    ROLLING_UPDATE_2(2, "Two ephemeral members are replaced by empty ones, one in each turn."),
+    ROLLING_UPDATE_3(3, "Three ephemeral members are replaced by empty ones, one in each turn."),
+    MAJORITY_KILLED(3, "Two of three ephemeral members are killed, and replaced by empty ones.");
+
+    static final int RECORDS_DEFAULT = 10_000;
 
     private final int places;
     private final String title;
@@ -31,12 +40,26 @@ enum Story {
         return title;
     }
 
-    int places() {
-        return places;
+    /** How many addresses it needs. */
+    int places(int turns) {
+        return switch (this) {
+            case POD_KILLED, ROLLING_UPDATE_2, ROLLING_UPDATE_3 -> places + turns;
+            case MAJORITY_KILLED -> places + 2 * turns;
+            default -> places;
+        };
+    }
+
+    /** The number of records for which its aim is stated. */
+    int recordsDefault() {
+        return switch (this) {
+            case DEPLOY, DEPLOY_KILLED -> 1_000_000;
+            case POD_KILLED, ROLLING_UPDATE_2, ROLLING_UPDATE_3 -> 100_000;
+            default -> RECORDS_DEFAULT;
+        };
     }
 
     /** Plays it on members that are not started yet. */
-    void play(ScenarioMesh mesh, Narrator narrator, int records) {
+    void play(ScenarioMesh mesh, Narrator narrator, int records, int turns) {
         switch (this) {
             case MEMBER_LOST -> LostMember.play(mesh, narrator, records);
             case SPLIT -> SplitNetwork.play(mesh, narrator, records);
@@ -44,6 +67,13 @@ enum Story {
             case DEPLOY, DEPLOY_KILLED -> new Deployment(mesh, narrator, records, this == DEPLOY_KILLED).play();
             case HOT_KEY -> HotKey.play(mesh, narrator, records);
             case DATA_CENTER_LOST -> LostDataCenter.play(mesh, narrator, records);
+            case PAIR_KILLED -> new PairFailover(mesh, narrator, SetUp.DEFAULTS, records).playKills(turns);
+            case TIE_BREAKER_KILLED -> new PairFailover(mesh, narrator, SetUp.TIE_BREAKER, records).playKills(turns);
+            case TIE_BREAKER_CUT -> new PairFailover(mesh, narrator, SetUp.TIE_BREAKER, records).playCuts(turns);
+            case POD_KILLED -> new PodReplacement(mesh, narrator, records).playKills(turns);
+            case ROLLING_UPDATE_2, ROLLING_UPDATE_3 ->
+                new PodReplacement(mesh, narrator, records).playRollingUpdate(places, turns);
+            case MAJORITY_KILLED -> new PodReplacement(mesh, narrator, records).playMajorityKills(turns);
         }
     }
 

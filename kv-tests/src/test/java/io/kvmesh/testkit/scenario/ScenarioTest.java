@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -24,6 +25,7 @@ class ScenarioTest {
                 "--records 100|the name of a scenario is missing",
                 "flood|there is no scenario 'flood'",
                 "split --records 99|--records '99' must be a number from 100 to 1000000",
+                "pair-killed --turns 0|--turns '0' must be a number from 1 to 100",
                 "split --bogus 1|unknown argument '--bogus'",
             })
     void aWrongArgumentIsNamedWithItsRuleAndTheUsage(String arguments, String message) {
@@ -41,11 +43,11 @@ class ScenarioTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"split", "disk-damage"})
+    @ValueSource(strings = {"split", "disk-damage", "tie-breaker-killed"})
     @Tag("long")
     @Tag("serial")
     void aScenarioComesToItsGoodEnd(String name) {
-        int status = run(name, "--records", "500");
+        int status = run(name, "--records", "500", "--turns", "1");
         String text = out.toString(StandardCharsets.UTF_8);
         System.out.print(text);
         assertThat(status).as(text + errors.toString(StandardCharsets.UTF_8)).isZero();
@@ -63,6 +65,15 @@ class ScenarioTest {
         assertThat(narrator.summary("test")).isFalse();
         assertThat(out.toString(StandardCharsets.UTF_8))
                 .contains("yes  the first", "NO   the second", "expectations=2 failed=1");
+    }
+
+    @Test
+    void aMissedAimIsToldAndFailsNothing() {
+        Narrator narrator = new Narrator(new PrintStream(out, true, StandardCharsets.UTF_8));
+        narrator.figure("outage", List.of(2_001L, 5L, 700L), Duration.ofSeconds(2));
+        assertThat(narrator.summary("test")).isTrue();
+        assertThat(out.toString(StandardCharsets.UTF_8))
+                .contains("outage in 3 turns: median 700 ms, longest 2,001 ms; the aim of 2 s is MISSED");
     }
 
     private int run(String... arguments) {

@@ -1,0 +1,43 @@
+package io.kvmesh.testkit.scenario;
+
+import io.kvmesh.api.KvConfig;
+import io.kvmesh.api.TieBreaker;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import org.sqlite.SQLiteDataSource;
+
+/** The set-ups of the manual whose failover is measured. All other settings have their defaults. */
+enum SetUp {
+    DEFAULTS,
+    /** The members have no seeds, and find each other through the table. */
+    TIE_BREAKER,
+    EPHEMERAL;
+
+    /** The file that takes the place of a headless service: the addresses of the running members, one a line. */
+    static final String ADDRESSES = "addresses";
+
+    /** @param shared the directory that all members of the story see */
+    KvConfig.Builder builder(Path shared) {
+        KvConfig.Builder builder = KvConfig.builder();
+        return switch (this) {
+            case DEFAULTS -> builder.seeds(addresses(shared).toArray(String[]::new));
+            case TIE_BREAKER -> {
+                SQLiteDataSource database = new SQLiteDataSource();
+                database.setUrl("jdbc:sqlite:" + shared.resolve("tie-breaker.db"));
+                yield builder.tieBreaker(TieBreaker.jdbc(database)).expectMembers(2);
+            }
+            case EPHEMERAL -> builder.seeds(() -> addresses(shared)).ephemeral();
+        };
+    }
+
+    private static List<String> addresses(Path shared) {
+        try {
+            return Files.readAllLines(shared.resolve(ADDRESSES));
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+}
