@@ -95,6 +95,7 @@ class PlainIndexesTest {
         indexes.create("city,people");
         assertThatThrownBy(() -> indexes.count(query("city", null, "Rome", null)))
                 .hasMessageContaining("'city,people'");
+        indexes.drop("city,people");
     }
 
     private static void expectResults(PlainIndexes indexes, Object firstKey) {
