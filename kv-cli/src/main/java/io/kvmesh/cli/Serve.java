@@ -1,7 +1,6 @@
 package io.kvmesh.cli;
 
 import io.kvmesh.KvStore;
-import io.kvmesh.api.HttpRole;
 import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.Setting;
 import io.kvmesh.http.Json;
@@ -13,7 +12,6 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
 import java.util.Properties;
 import java.util.concurrent.Callable;
@@ -219,13 +217,11 @@ final class Serve implements Callable<Integer> {
             List<String> secrets = nonEmptyLines(secretFile);
             builder.sharedSecret(secrets.get(0), secrets.stream().skip(1).toArray(String[]::new));
         }
-        for (String line : tokensFile == null ? List.<String>of() : nonEmptyLines(tokensFile)) {
-            String[] words = line.split("\\s+");
-            if (words.length != 3 || !words[1].matches("(?i)read|write|admin")) {
-                throw new Failure(
-                        Failure.USAGE, "each line of " + tokensFile + " must be NAME read|write|admin SECRET");
-            }
-            builder.httpToken(words[0], HttpRole.valueOf(words[1].toUpperCase(Locale.ROOT)), words[2]);
+        if (tokensFile != null && Files.isRegularFile(tokensFile)) {
+            builder.httpTokensFile(tokensFile);
+        } else if (tokensFile != null) {
+            // A pipe can be read only once.
+            builder.properties(Map.of("http-tokens", nonEmptyLines(tokensFile)));
         }
     }
 
