@@ -68,7 +68,7 @@ public final class TemporaryDirectory implements AutoCloseable {
             try {
                 // Another user of a shared parent could swap an entry for a link to files that must stay.
                 if (String.valueOf(other.getFileName()).startsWith(PREFIX)
-                        && files.haveSameOwner(other, own)
+                        && files.haveSameOwner(own, other)
                         && files.exists(other.resolve(STORE))) {
                     delete(files, other, files.lockForReading(other.resolve(LOCK)));
                 }

@@ -311,6 +311,28 @@ class DatalessTest {
     }
 
     @Test
+    void itFollowsTheSurvivorOfEphemeralMembers() {
+        settings = KvConfig.Builder::ephemeral;
+        start(3);
+        map(CLIENT).with(ConsistencyLevel.ALL).set("k", "v");
+        long token = store(CLIENT)
+                .lock("l", Duration.ofSeconds(1))
+                .tryLock()
+                .orElseThrow()
+                .token();
+        cluster.member(0).kill();
+        cluster.member(1).kill();
+        cluster.runFor(Duration.ofSeconds(15));
+        assertThat(map(CLIENT).get("k")).isEqualTo("v");
+        assertThat(store(CLIENT)
+                        .lock("l", Duration.ofSeconds(1))
+                        .tryLock()
+                        .orElseThrow()
+                        .token())
+                .isGreaterThan(token);
+    }
+
+    @Test
     void itFollowsItsRingIntoAnOlderOne() {
         cluster.network().isolate(0);
         cluster.member(0).start();
