@@ -29,6 +29,7 @@ import java.util.List;
  *
  * <ol>
  *   <li>Requests about one key go to the {@link KeyService}, and pages of many keys to the {@link PageService}.
+ *   <li>A blind write or a proposal that arrives twice is served once: {@link DuplicateWrites}.
  *   <li>A timestamp that the sender's clock gave is rejected if it lies too far ahead.
  *   <li>A write from another data centre is forwarded to the other replicas here, which reply to the coordinator.
  *   <li>A map's descriptor is stored on {@link Lane#FLUSH}, since that syncs a file.
@@ -41,6 +42,7 @@ public final class ReplicaService {
     private final Replica replica;
     private final KeyService keys;
     private final PageService pages;
+    private final DuplicateWrites duplicates = new DuplicateWrites();
 
     public ReplicaService(StorageEngine engine, HybridClock clock, Scheduler scheduler, Replica replica) {
         this.engine = engine;
@@ -71,12 +73,19 @@ public final class ReplicaService {
         onKeyRequest(Verb.REPLICA_WRITE, request, payload);
     }
 
-    private void onKeyRequest(Verb verb, InboundRequest inbound, ByteReader payload) {
+    private void onKeyRequest(Verb verb, InboundRequest arrived, ByteReader payload) {
         Head head = ReplicaMessages.readHead(payload);
         KeyMessages.Received received =
-                KeyMessages.readRequest(verb, inbound.from().node(), head, payload);
+                KeyMessages.readRequest(verb, arrived.from().node(), head, payload);
         KeyRequest request = received.request();
-        if (Replies.isServed(engine, inbound, head.of()) && isInTime(inbound, request)) {
+        // Before the reply cache: a coordinator that has sent the map's descriptor repeats the very same request.
+        if (!Replies.isServed(engine, arrived, head.of())) {
+            return;
+        }
+        // Only a coordinator of version 6 is known to give each attempt a correlation number of its own.
+        InboundRequest inbound =
+                received.form() == KeyMessages.Form.VERSION_6 ? duplicates.admit(arrived, request) : arrived;
+        if (inbound != null && isInTime(inbound, request)) {
             keys.serve(
                     request,
                     received.form() == KeyMessages.Form.VERSION_6,

@@ -58,6 +58,11 @@ final class InboundFrame implements InboundRequest {
         return from;
     }
 
+    @Override
+    public long correlation() {
+        return correlation;
+    }
+
     boolean lacksDeadline() {
         return kind == FrameHeader.KIND_REQUEST && !hasDeadline;
     }

@@ -7,8 +7,14 @@ import java.util.List;
 
 /** A request of a peer, to be answered at most once. Safe for any thread. */
 public interface InboundRequest {
+    long NO_CORRELATION = 0;
 
     PeerId from();
+
+    /** The number of the requester's operation, which ascends within one run of it. A one-way message has none. */
+    default long correlation() {
+        return NO_CORRELATION;
+    }
 
     /** Whether the requester has given up by now. A late request should be dropped, and must not be applied. */
     boolean isExpired();

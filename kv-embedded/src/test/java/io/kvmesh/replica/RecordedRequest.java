@@ -17,10 +17,16 @@ final class RecordedRequest implements InboundRequest {
     final List<byte[]> replies = new ArrayList<>();
     List<NodeId> passedTo = List.of();
     byte[] passedPayload = new byte[0];
+    long correlation = NO_CORRELATION;
 
     @Override
     public PeerId from() {
         return new PeerId(new NodeId(8), 1);
+    }
+
+    @Override
+    public long correlation() {
+        return correlation;
     }
 
     @Override

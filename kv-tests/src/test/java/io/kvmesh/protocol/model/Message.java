@@ -10,7 +10,12 @@ final class Message {
     final Member to;
     final Request request;
     final int epoch;
+    private final long number;
     private boolean answered;
+    private boolean resent;
+
+    /** The run of the replica that the request reached first; -1 before that. */
+    private int servedByRun = -1;
 
     Message(Driver driver, int exchange, Member to, Request request, int epoch) {
         this.driver = driver;
@@ -18,6 +23,7 @@ final class Message {
         this.to = to;
         this.request = request;
         this.epoch = epoch;
+        this.number = to.replica.nextRequestNumber();
     }
 
     Member from() {
@@ -37,7 +43,22 @@ final class Message {
     }
 
     private Reply reply() {
-        return to.replica.serve(request, epoch, driver.isFromClock(request));
+        servedByRun = servedByRun < 0 ? to.replica.run() : servedByRun;
+        boolean isFromClock = driver.isFromClock(request);
+        // A request that is sent again may meet another run of the replica, so its machine must do without the cache.
+        return resent
+                ? to.replica.serve(request, epoch, isFromClock)
+                : to.replica.serveOnce(from().id, number, request, epoch, isFromClock);
+    }
+
+    /** The transport drops the duplicate of a frame that was meant for an earlier run of its receiver. */
+    boolean isForEarlierRun() {
+        return !resent && servedByRun >= 0 && servedByRun != to.replica.run();
+    }
+
+    /** Whether a second delivery is the transport's doing, of which no machine is told. Half of them are. */
+    boolean isDuplicatedSilently() {
+        return number % 2 == 0;
     }
 
     /** A reply, or the news of a failure, arrives at the coordinator. */
@@ -53,6 +74,7 @@ final class Message {
         if (!answered && request instanceof Request.Accept && driver instanceof WriteDriver) {
             driver.onReply(exchange, to.id, Reply.Notice.RESENT);
         }
+        resent |= !answered;
         return !answered;
     }
 }

@@ -67,7 +67,10 @@ final class RandomScheduler implements Scheduler {
         deliver(message);
         if (isRemote && happens(Scenario.Fault.DUPLICATES, 6)) {
             message.from().later(delayNanos(message.from(), message.to), () -> {
-                if (message.resend()) {
+                if (message.isDuplicatedSilently()) {
+                    cluster.trace(() -> "the network duplicates #" + message.exchange + " to " + message.to);
+                    deliver(message);
+                } else if (message.resend()) {
                     cluster.trace(() -> message.from() + " resends #" + message.exchange + " to " + message.to);
                     deliver(message);
                 }
@@ -78,6 +81,9 @@ final class RandomScheduler implements Scheduler {
     private void deliver(Message message) {
         Cluster cluster = message.to.cluster;
         cluster.after(delayNanos(message.from(), message.to), () -> {
+            if (message.isForEarlierRun()) {
+                return;
+            }
             Reply reply = message.serve();
             cluster.after(delayNanos(message.to, message.from()), () -> message.answer(reply));
             if (!healed) {

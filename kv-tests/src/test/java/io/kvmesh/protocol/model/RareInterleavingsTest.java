@@ -16,6 +16,44 @@ import org.junit.jupiter.api.Test;
 class RareInterleavingsTest {
     private final Story story = new Story(3);
 
+    /** Served again, the proposal would meet its own cell, and A would conclude that it is stored nowhere. */
+    @Test
+    void theDuplicateOfAnOptimisticProposalGetsTheFirstVote() {
+        story.member('A').optimistic = true;
+        Call append = story.begin('A', APPEND, "AB");
+        story.deliver('A', "A");
+        story.refuse('A', "C");
+        Message toB = story.hold('A', 'B');
+        toB.serve();
+
+        toB.serveAndAnswer();
+        story.finish(append, "AB");
+
+        story.call('E', GET, "AB");
+        story.check();
+    }
+
+    /** Served again, the write would be superseded on a majority, and sent once more although a read returned it. */
+    @Test
+    void theDuplicatesOfAnOverwrittenSetGetTheFirstVotes() {
+        Call set = story.begin('D', SET, "ABC");
+        Message toA = story.hold('D', 'A');
+        Message toB = story.hold('D', 'B');
+        toA.serve();
+        toB.serve();
+        story.call('E', GET, "AB");
+        story.member('E').setClock(200);
+        story.call('E', SET, "AB");
+        story.call('E', GET, "AB");
+
+        toA.serveAndAnswer();
+        toB.serveAndAnswer();
+        story.finish(set, "ABC");
+
+        story.call('E', GET, "AB");
+        story.check();
+    }
+
     @Test
     void anUnconfirmedCopyDoesNotPassAnEvictedPromise() {
         Call first = story.begin('D', APPEND, "AB");

@@ -4,11 +4,14 @@ import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.KeyOfMap;
 import io.kvmesh.model.MapId;
+import io.kvmesh.model.NodeId;
 import io.kvmesh.model.Version;
 import io.kvmesh.protocol.Acceptor;
 import io.kvmesh.protocol.BallotBound;
 import io.kvmesh.protocol.Reply;
+import io.kvmesh.protocol.ReplyCache;
 import io.kvmesh.protocol.Request;
+import java.util.Objects;
 import java.util.stream.LongStream;
 import org.jspecify.annotations.Nullable;
 
@@ -17,6 +20,7 @@ final class Replica {
     static final long FAR_AHEAD_MICROS = 1_000_000;
 
     private static final int PARTITION = 0;
+    private static final int REQUESTS_REMEMBERED = 512;
 
     /** An acceptor allocates an array up to the hash bucket of a key, so a low one makes runs much faster. */
     private static final KeyOfMap KEY = LongStream.iterate(1, map -> map + 1)
@@ -29,7 +33,10 @@ final class Replica {
     private final Auditor auditor = new Auditor();
     private Acceptor acceptor = new Acceptor();
     private BallotBound bound = BallotBound.NONE;
+    private ReplyCache<Reply> replies = new ReplyCache<>(REQUESTS_REMEMBERED);
     private @Nullable Cell cell;
+    private long requests;
+    private int run;
 
     Replica(Member member) {
         this.member = member;
@@ -38,6 +45,29 @@ final class Replica {
     @Nullable
     Cell cell() {
         return cell;
+    }
+
+    long nextRequestNumber() {
+        return ++requests;
+    }
+
+    /** How often the replica was restarted. */
+    int run() {
+        return run;
+    }
+
+    /** As {@link #serve}, but the duplicate of a blind write or a proposal gets the first reply. */
+    Reply serveOnce(NodeId from, long number, Request request, int epoch, boolean isFromClock) {
+        if (!(request instanceof Request.Accept accept)
+                || (accept.kind() != Request.Kind.BLIND && accept.kind() != Request.Kind.PROPOSAL)) {
+            return serve(request, epoch, isFromClock);
+        }
+        ReplyCache.RequestId id =
+                new ReplyCache.RequestId(from, number, accept.cell().version().timestampMicros(), 0);
+        if (replies.isFirstArrival(id)) {
+            replies.onReply(id, serve(request, epoch, isFromClock));
+        }
+        return Objects.requireNonNull(replies.replyTo(id));
     }
 
     /** @param isFromClock whether the sender's clock gave the timestamp, and no version that a replica named */
@@ -132,6 +162,8 @@ final class Replica {
     }
 
     void recover() {
+        run++;
+        replies = new ReplyCache<>(REQUESTS_REMEMBERED);
         acceptor = new Acceptor();
         acceptor.recover(bound, Version.of(cell).timestampMicros());
     }
