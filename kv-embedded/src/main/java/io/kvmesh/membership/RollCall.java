@@ -356,7 +356,9 @@ final class RollCall {
         }
         NodeId partner = partner(state);
         if (partner != null && isPartnerBehind(state)) {
-            boolean isLost = hasThirdVote(state)
+            // An attempt without the row would fail, and keep the proposer busy when the database is back.
+            boolean canBeDecided = !state.witnesses().isEmpty() || tieBreaker.voter(state) != null;
+            boolean isLost = canBeDecided
                     && isReady(self)
                     && (isMissing(partner) || seams.listener().isSilent(partner));
             if (isLost || (views.solitude().isAlone() && isMet(partner))) {

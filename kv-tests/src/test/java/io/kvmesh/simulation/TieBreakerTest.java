@@ -89,6 +89,7 @@ class TieBreakerTest {
 
     @ParameterizedTest
     @EnumSource(names = {"DOWN", "READ_ONLY"})
+    @Tag("slow")
     void aMemberThatCannotWriteTheRowDoesNotGoOn(Link link) {
         start();
         database.use(0, link);
@@ -135,6 +136,20 @@ class TieBreakerTest {
     }
 
     @Test
+    void theVoteHoldsAlthoughTheWinnerNeverWritesTheDecision() {
+        start();
+        database.useLatency(Duration.ofMillis(50));
+        database.use(0, Link.DOWN);
+        cluster.network().cut(0, 1);
+        cluster.runUntil("one goes on", () -> !store(1).admin().away().isEmpty(), LIMIT);
+        database.use(1, Link.DOWN);
+        database.use(0, Link.WELL);
+        pass(5);
+        assertThat(serving()).containsExactly(1);
+        assertThat(problems(0)).contains("went on without it");
+    }
+
+    @Test
     void aVoteCountsOnlyIfItsWriteHeld() {
         start();
         database.use(0, Link.CONFLICTING);
@@ -155,6 +170,7 @@ class TieBreakerTest {
     }
 
     @Test
+    @Tag("slow")
     void aCallThatNeverReturnsIsAbandoned() {
         start();
         database.hangNextRead(0);
@@ -188,6 +204,7 @@ class TieBreakerTest {
     }
 
     @Test
+    @Tag("slow")
     void ofDifferentDatabasesOnlyTheFoundersVotes() {
         configure(0);
         tieBreakers.put(1, new SimTieBreaker(cluster.loop()).of(1));
@@ -201,6 +218,7 @@ class TieBreakerTest {
     }
 
     @Test
+    @Tag("slow")
     void aDroppedTableIsReplacedWhileBothRun() {
         start();
         database.restore(Map.of());
@@ -282,6 +300,7 @@ class TieBreakerTest {
     }
 
     @Test
+    @Tag("slow")
     void aClosingMemberDoesNotLeaveEverythingToOneThatHasJustDied() {
         start();
         cluster.member(1).loseMachine();

@@ -137,11 +137,10 @@ final class TieBreakerFaults {
     }
 
     private void troubleDatabase() {
+        List<Link> links = List.of(Link.values());
         database.useLatency(Duration.ofMillis(1L << random.nextInt(12)));
         for (SimMember member : cluster.members()) {
-            database.use(
-                    member.index(),
-                    random.chance(0.5) ? Link.WELL : Link.values()[random.nextInt(Link.values().length)]);
+            database.use(member.index(), random.chance(0.5) ? Link.WELL : links.get(random.nextInt(links.size())));
         }
     }
 
