@@ -29,6 +29,7 @@ final class CheckerCounts {
         Stream.of(
                         Checker.all().stream().map(Checker::name).toList(),
                         Errands.CHECKERS,
+                        EphemeralRun.CHECKERS,
                         IndexCallers.CHECKERS,
                         SiblingCheckers.CHECKERS,
                         List.of(

@@ -31,6 +31,7 @@ final class PodLoad {
     static final String TOKENS_CHECKER = "FencingTokensRise";
 
     private static final String MAP = "pods";
+    private static final int EVIDENCE_MAX = 5;
     private static final Duration LEASE = Duration.ofSeconds(1);
 
     private final SimCluster cluster;
@@ -188,7 +189,10 @@ final class PodLoad {
                 wrong.isEmpty()
                         ? List.of()
                         : List.of(new Violation(
-                                WRITES_CHECKER, text, cluster.loop().nowNanos(), wrong)));
+                                WRITES_CHECKER,
+                                text,
+                                cluster.loop().nowNanos(),
+                                wrong.stream().limit(EVIDENCE_MAX).toList())));
     }
 
     /** @param clockSpread tokens from two sides of a network partition are ordered only as well as the clocks are */

@@ -95,6 +95,9 @@ record RunSettings(
         if (scenario.equals(Scenario.STOPS)) {
             return drawn.withPlannedStops(random);
         }
+        if (scenario.equals(Scenario.EPHEMERAL)) {
+            return EphemeralRun.settings(drawn, random);
+        }
         if (scenario.hasSiblings()) {
             return SiblingRun.settings(drawn, scenario, random);
         }

@@ -118,6 +118,10 @@ record Scenario(
     /** Its faults are those of {@link PlannedStops}, and of no plan. */
     static final Scenario STOPS = of("stops", "members are closed during joins, leaves and partial network partitions");
 
+    /** Its faults are those of {@link EphemeralRun}, and of no plan. */
+    static final Scenario EPHEMERAL =
+            of("ephemeral", "pods without volumes: rollouts, scaling, kills of any number, network partitions");
+
     static final Scenario LEASES = of(
             "leases",
             "hot keys are read under leases, among cuts, pauses, restarts, wrong clocks and moves",
@@ -160,7 +164,7 @@ record Scenario(
     private static final List<Scenario> ALL = Stream.of(
                     WITHOUT_REPAIRS,
                     List.of(REPAIR, ERRANDS, PAIR, STOPS, LEASES, WATCH, INDEX),
-                    List.of(SIBLINGS, SIBLINGS_PRUNING, TIE_BREAKER),
+                    List.of(EPHEMERAL, SIBLINGS, SIBLINGS_PRUNING, TIE_BREAKER),
                     RACES,
                     List.of(ATOMIC_CLOCKS, CONTENTION))
             .flatMap(List::stream)
@@ -173,6 +177,7 @@ record Scenario(
     private static final double PAIR_SHARE = 0.08;
     private static final double STOPS_SHARE = 0.04;
     private static final double TIE_BREAKER_SHARE = 0.03;
+    private static final double EPHEMERAL_SHARE = 0.03;
     private static final double INDEX_SHARE = 0.05;
     private static final double SIBLINGS_SHARE = 0.08;
     private static final double SIBLINGS_PRUNING_SHARE = 0.25;
@@ -212,7 +217,7 @@ record Scenario(
 
     /** Whether all its faults are those of a {@link FaultPlan}. */
     boolean followsPlan() {
-        return !equals(ERRANDS) && !equals(PAIR) && !equals(TIE_BREAKER) && !equals(STOPS);
+        return !equals(ERRANDS) && !equals(PAIR) && !equals(TIE_BREAKER) && !equals(STOPS) && !equals(EPHEMERAL);
     }
 
     /**
@@ -237,7 +242,10 @@ record Scenario(
         if (random.chance(SIBLINGS_SHARE)) {
             return random.chance(SIBLINGS_PRUNING_SHARE) ? SIBLINGS_PRUNING : SIBLINGS;
         }
-        return random.chance(INDEX_SHARE) ? INDEX : random.chance(TIE_BREAKER_SHARE) ? TIE_BREAKER : drawn;
+        if (random.chance(INDEX_SHARE)) {
+            return INDEX;
+        }
+        return random.chance(TIE_BREAKER_SHARE) ? TIE_BREAKER : random.chance(EPHEMERAL_SHARE) ? EPHEMERAL : drawn;
     }
 
     private static Scenario drawCommon(RandomSource random) {

@@ -76,6 +76,7 @@ final class SeedRun {
     private final @Nullable IndexCallers indexes;
     private @Nullable Watchers watchers;
     private @Nullable SiblingRun siblings;
+    private final @Nullable EphemeralRun pods;
 
     private SeedRun(Scenario scenario, long seed, @Nullable Set<Integer> kept, ErrorLog errorLog) {
         this.seed = seed;
@@ -93,6 +94,7 @@ final class SeedRun {
                 .seed(seed);
         cluster.loop().limitEvents(EVENTS_MAX);
         tieBreaker = scenario.equals(Scenario.TIE_BREAKER) ? new TieBreakerFaults(cluster, drawn.split()) : null;
+        pods = scenario.equals(Scenario.EPHEMERAL) ? new EphemeralRun(cluster, settings, drawn.split()) : null;
         indexes = scenario.equals(Scenario.INDEX) ? new IndexCallers(cluster, settings, drawn.split()) : null;
     }
 
@@ -103,6 +105,9 @@ final class SeedRun {
         }
         if (scenario.equals(Scenario.INDEX)) {
             builder.register(IndexHistory.Item.class);
+        }
+        if (pods != null) {
+            return pods.configure(index, builder);
         }
         if (crew != null) {
             return crew.applyTo(index, builder);
@@ -163,6 +168,8 @@ final class SeedRun {
         try {
             if (scenario.hasSiblings()) {
                 playSiblings();
+            } else if (pods != null) {
+                pods.play(errorLog).forEach(this::add);
             } else {
                 judge(play());
             }
@@ -230,6 +237,7 @@ final class SeedRun {
                 nemesis == null ? 0 : nemesis.applied(),
                 (callers == null ? 0 : callers.history().operations().size())
                         + (siblings == null ? 0 : siblings.callCount())
+                        + (pods == null ? 0 : pods.callCount())
                         + (indexes == null ? 0 : indexes.callCount()),
                 cluster.traceHash(),
                 cluster.loop().timeline());

@@ -126,6 +126,25 @@ class EphemeralStoriesTest {
         assertThat(admin(2).health().ready()).isTrue();
     }
 
+    @ParameterizedTest
+    @ValueSource(ints = {1, 2, 3})
+    void aRollingUpdateFailsNoCallAndLosesNothing(int count) {
+        settings = (index, builder) -> builder.expectMembers(1);
+        start(count);
+        pods.open().forEach(load::runIn);
+        for (int old = 0; old < count; old++) {
+            create(count + old);
+            pods.awaitOpen();
+            load.runIn(pod(count + old));
+            assertThat(pods.close(List.of(pod(old)))).isLessThan(Duration.ofSeconds(2));
+            assertThat(Pods.inRing(admin(count + old))).hasSize(count);
+        }
+        assertThat(load.failures()).isEmpty();
+        assertThat(load.judgeWrites(pod(count)).violations()).isEmpty();
+        expectServiceWithAllKeys(count);
+        assertThat(pods.close(pods.open())).isLessThan(Duration.ofSeconds(count == 1 ? 1 : 5));
+    }
+
     @Test
     void aPodThatAnOperatorLetsLeaveGoesOnAsAClient() {
         start(4);

@@ -1,0 +1,282 @@
+package io.kvmesh.testkit.campaign;
+
+import io.kvmesh.api.ConsistencyLevel;
+import io.kvmesh.api.KvConfig;
+import io.kvmesh.runtime.RandomSource;
+import io.kvmesh.testkit.SimCluster;
+import io.kvmesh.testkit.SimMember;
+import io.kvmesh.testkit.SimTieBreaker;
+import io.kvmesh.testkit.history.Judgement;
+import io.kvmesh.testkit.history.NothingFailsInside;
+import io.kvmesh.testkit.history.Violation;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One run of the scenario {@code ephemeral}: pods come and go, no deleted directory returns, and no operator acts.
+ * Confined to the simulation's thread.
+ *
+ * <p>Each step begins with a ring at rest. After the step the pods must make one ring again and serve, and no write may
+ * be lost that a survivor had.
+ */
+final class EphemeralRun {
+    private static final String CLOSE_CHECKER = "PodsCloseInTime";
+    private static final String SIDES_CHECKER = "TieBreakerLetsOneRingServe";
+    static final List<String> CHECKERS =
+            List.of(PodLoad.WRITES_CHECKER, PodLoad.TOKENS_CHECKER, CLOSE_CHECKER, SIDES_CHECKER);
+
+    private static final int ADDRESSES = 6;
+    private static final int PODS_MAX = 5;
+    private static final int STEPS = 4;
+    private static final int CALLS_MIN = 120;
+    private static final Duration CLOSE_LIMIT = Duration.ofSeconds(25);
+    private static final Duration SERVICE_LIMIT = Duration.ofSeconds(15);
+    private static final Duration CLOCK_SPREAD = Duration.ofMillis(200);
+    /** Longer than the ring waits for a silent majority, so that faults end before and after that. */
+    private static final int FAULT_ROUNDS_MAX = 20;
+
+    private final SimCluster cluster;
+    private final RunSettings settings;
+    private final RandomSource random;
+    private final PodLoad load;
+    private final Pods pods;
+    private final @Nullable SimTieBreaker database;
+    private final Map<String, Judgement> judgements = new TreeMap<>();
+
+    private enum Step {
+        ROLLING_UPDATE,
+        SCALING,
+        KILL,
+        KILL_DURING_JOIN,
+        RESTART,
+        PAUSE,
+        NETWORK_PARTITION
+    }
+
+    EphemeralRun(SimCluster cluster, RunSettings settings, RandomSource random) {
+        this.cluster = cluster;
+        this.settings = settings;
+        this.random = random;
+        this.load = new PodLoad(cluster, settings.thinkTime());
+        this.pods = new Pods(cluster, load::runIn);
+        this.database = random.chance(0.25) ? new SimTieBreaker(cluster.loop()) : null;
+    }
+
+    static RunSettings settings(RunSettings drawn, RandomSource random) {
+        return new RunSettings(
+                ADDRESSES,
+                3,
+                2 << random.nextInt(3),
+                drawn.vnodes(),
+                64 << 10,
+                64 << 10,
+                drawn.blockBytes(),
+                drawn.blockCacheBytes(),
+                512,
+                drawn.durability(),
+                Duration.ofSeconds(1),
+                drawn.operationTimeout(),
+                drawn.gossipInterval(),
+                List.of(ConsistencyLevel.QUORUM),
+                drawn.keys(),
+                1,
+                drawn.gossipInterval(),
+                0,
+                0,
+                Duration.ZERO,
+                Duration.ZERO,
+                drawn.compaction(),
+                Duration.ofHours(1),
+                Duration.ZERO,
+                new Upkeep(random.chance(0.5), Duration.ZERO, 4 * drawn.upkeep().streamBytesPerSecond()));
+    }
+
+    KvConfig.Builder configure(int index, KvConfig.Builder builder) {
+        if (database != null) {
+            builder.tieBreaker(database.of(index));
+        }
+        return builder.ephemeral().goOnAloneAfter(KvConfig.GO_ON_ALONE_AFTER_DEFAULT);
+    }
+
+    int callCount() {
+        return load.callCount();
+    }
+
+    /** Returns the judgements by the names of the checkers. All pods are closed then. */
+    Map<String, Judgement> play(ErrorLog errorLog) {
+        cluster.members()
+                .forEach(address ->
+                        address.clock().setOffset(Duration.ofNanos(random.nextLong(CLOCK_SPREAD.toNanos()))));
+        create(2 + random.nextInt(random.chance(0.7) ? 2 : PODS_MAX - 1));
+        judgeAtRest();
+        for (int i = 0; i < STEPS; i++) {
+            Step step = Step.values()[random.nextInt(Step.values().length)];
+            cluster.loop().note(step + " among " + pods.open().size() + " pods");
+            switch (step) {
+                case ROLLING_UPDATE -> update();
+                case SCALING -> scale();
+                case KILL -> kill();
+                case KILL_DURING_JOIN -> killDuringJoin();
+                case RESTART -> restart();
+                case PAUSE -> pause();
+                case NETWORK_PARTITION -> partition();
+            }
+            judgeAtRest();
+        }
+        pods.await("the applications have made their calls", () -> load.callCount() >= CALLS_MIN);
+        load.stop();
+        close(pods.open());
+        add(PodLoad.TOKENS_CHECKER, load.judgeTokens(CLOCK_SPREAD));
+        List<String> failures = new ArrayList<>(errorLog.takeErrors());
+        failures.addAll(cluster.loop().failures());
+        judge(new NothingFailsInside().name(), failures);
+        return judgements;
+    }
+
+    private void judgeAtRest() {
+        pods.awaitRest();
+        load.endSplit();
+        add(ServesAgain.CHECKER, Judgement.ofRun(ServesAgain.check(cluster, SERVICE_LIMIT)));
+        add(PodLoad.WRITES_CHECKER, load.judgeWrites(some(pods.open(), 1).get(0)));
+        passRounds(4);
+        pods.awaitRest();
+    }
+
+    /** The next step of the rollout follows as soon as the new pod is open. */
+    private void update() {
+        for (SimMember old : some(pods.open(), 3)) {
+            create(1);
+            pods.awaitOpen();
+            close(List.of(old));
+        }
+    }
+
+    private void scale() {
+        int more = 1 + random.nextInt(PODS_MAX) - pods.open().size();
+        if (more >= 0) {
+            create(more);
+        } else {
+            close(some(pods.open(), -more));
+        }
+    }
+
+    private void kill() {
+        List<SimMember> open = pods.open();
+        List<SimMember> lost = some(open, 1 + random.nextInt(open.size()));
+        load.excuseWritesOn(lost);
+        lost.forEach(this::destroy);
+        passRounds(random.chance(0.5) ? 1 : FAULT_ROUNDS_MAX);
+        create(lost.size() == open.size() || random.chance(0.8) ? lost.size() : 0);
+    }
+
+    private void killDuringJoin() {
+        List<SimMember> open = pods.open();
+        create(1);
+        cluster.runFor(Duration.ofNanos(1 + random.nextLong(1_000_000L << random.nextInt(11))));
+        SimMember lost = some(cluster.running(), 1).get(0);
+        if (open.size() > 1 || !open.contains(lost)) {
+            destroy(lost);
+        }
+    }
+
+    /** Containers crash, and come back with the directories of their pods. */
+    private void restart() {
+        List<SimMember> crashed = some(pods.open(), 1 + random.nextInt(2));
+        load.beginSplit();
+        crashed.forEach(SimMember::kill);
+        for (SimMember pod : crashed) {
+            passRounds(FAULT_ROUNDS_MAX);
+            pods.restart(pod);
+        }
+    }
+
+    private void pause() {
+        List<SimMember> paused = some(pods.open(), 1 + random.nextInt(2));
+        load.beginSplit();
+        paused.forEach(SimMember::pause);
+        passRounds(FAULT_ROUNDS_MAX);
+        if (pods.open().size() < PODS_MAX && random.chance(0.5)) {
+            create(1);
+        }
+        passRounds(FAULT_ROUNDS_MAX);
+        paused.forEach(SimMember::resume);
+    }
+
+    private void partition() {
+        List<SimMember> open = pods.open();
+        List<SimMember> side = new ArrayList<>(some(open, 1 + random.nextInt(2)));
+        side.addAll(some(pods.freeAddresses(), random.nextInt(3)));
+        load.beginSplit();
+        cluster.network().partition(side.stream().map(SimMember::index).toList());
+        if (random.chance(0.2)) {
+            cluster.network().isolate(some(open, 1).get(0).index());
+        }
+        passRounds(FAULT_ROUNDS_MAX);
+        if (open.size() > 1 && random.chance(0.3)) {
+            load.excuseOneSidedWrites();
+            destroy(some(open, 1).get(0));
+        }
+        if (pods.open().size() < PODS_MAX && random.chance(0.5)) {
+            create(1);
+        }
+        passRounds(FAULT_ROUNDS_MAX);
+        if (database != null) {
+            List<String> serving = pods.open().stream()
+                    .filter(pod -> pod.store().health().available())
+                    .map(pod -> pod.store().admin().ring().id())
+                    .distinct()
+                    .toList();
+            judge(SIDES_CHECKER, serving.size() > 1 ? List.of("the rings " + serving + " serve at once") : List.of());
+        }
+        cluster.network().heal();
+    }
+
+    private void create(int count) {
+        some(pods.freeAddresses(), count).forEach(pods::create);
+    }
+
+    /** The connections of a killed process are closed. Those of a lost machine stay silent. */
+    private void destroy(SimMember pod) {
+        if (random.chance(0.5)) {
+            pod.kill();
+        } else {
+            pod.losePower();
+        }
+    }
+
+    private void close(List<SimMember> closed) {
+        Duration took = pods.close(closed);
+        judge(CLOSE_CHECKER, took.compareTo(CLOSE_LIMIT) > 0 ? List.of("a close took " + took) : List.of());
+    }
+
+    private void passRounds(int roundsMax) {
+        cluster.runFor(Duration.ofNanos(
+                1 + random.nextLong(roundsMax * settings.gossipInterval().toNanos())));
+    }
+
+    private List<SimMember> some(List<SimMember> among, int countMax) {
+        List<SimMember> left = new ArrayList<>(among);
+        List<SimMember> chosen = new ArrayList<>();
+        while (chosen.size() < countMax && !left.isEmpty()) {
+            chosen.add(left.remove(random.nextInt(left.size())));
+        }
+        return chosen;
+    }
+
+    private void judge(String checker, List<String> faults) {
+        add(
+                checker,
+                Judgement.ofRun(faults.stream()
+                        .map(fault ->
+                                new Violation(checker, fault, cluster.loop().nowNanos(), List.of()))
+                        .toList()));
+    }
+
+    private void add(String checker, Judgement judgement) {
+        judgements.merge(checker, judgement, Judgement::plus);
+    }
+}
