@@ -312,7 +312,8 @@ public final class KvStore implements AutoCloseable {
     /**
      * Says goodbye to the other members, brings everything to the disk and releases the directory. The member keeps its
      * place in the ring, which {@link Admin#leave} gives up. An ephemeral or temporary member leaves the ring instead,
-     * and a temporary directory is deleted. Idempotent.
+     * and a temporary directory is deleted. A member with the last living replica of a partition also leaves, while
+     * other members live: see {@link Admin#keepPlaceOnClose}. Idempotent.
      *
      * <p>If the others would be left without a quorum, it first settles that they go on without this member. It waits
      * 2 s at most for their agreement, and 20 s in all where it has to bring them what they lack. Then it closes in

@@ -99,7 +99,9 @@ public interface Admin {
      *
      * <p>It holds until the store is closed, and has no effect on a store that is alone.
      */
-    void keepPlaceOnClose();
+    default void keepPlaceOnClose() {
+        throw new UnsupportedOperationException("this store has no place in a ring");
+    }
 
     /**
      * Takes a member out of the ring that will not come back; others take its place and fetch what it held from the

@@ -38,8 +38,9 @@ import org.slf4j.LoggerFactory;
  *   <li>Who counts changes in two states. Under the first, calls need a quorum of those who count before and of those
  *       who count afterwards, and the former <em>brief</em> the latter: they bring them all that they have. The second
  *       ends the change, or takes it back.
- *   <li>A member that is being closed begins such a change if a quorum needs it. Members that are down go with it.
- *       A join or leave that is under way is cancelled or finished first, and no other one begins meanwhile.
+ *   <li>A member that is being closed begins such a change if a quorum needs it. Members that are down or being
+ *       closed go with it. A join or leave that is under way is cancelled or finished first, and no other one begins
+ *       meanwhile. None of this happens while the {@link Decommission} holds the stop back.
  *   <li>A member that comes back is briefed once before its change begins, so that the change is short.
  *   <li>Each member of an even pair has everything. So one state is enough to go on without the other. A witness or a
  *       tie-breaker makes the majority for that state after a crash.
@@ -412,7 +413,7 @@ final class RollCall {
         if (state.phase() != RingState.Phase.STEADY
                 || state.attendance().next() != null
                 || views.solitude().isApart()
-                || sparedVotes(self, state) < 0) {
+                || !hasMajority(state)) {
             return null;
         }
         Ring before = views.rings().counting();
@@ -425,10 +426,14 @@ final class RollCall {
             boolean helps = isVoteNeeded(self, state)
                     || neededIn(self, before)
                             .anyMatch(partition -> !after.replicasOf(partition).contains(self));
+            // Members that are being closed wait for a change by which they go as well.
+            Predicate<NodeId> serves = node -> node.equals(self)
+                    || isReady(node)
+                    || (going.contains(node) && isThere(node) && noteOf(node).ready());
             if (helps
                     && state.holders().stream().anyMatch(node -> !changing.misses(node))
                     && sparedVotes(self, state.with(changing)) >= 0
-                    && new RingChange(before, after).hasQuorums(node -> node.equals(self) || isReady(node))) {
+                    && new RingChange(before, after).hasQuorums(serves)) {
                 // At a local level the member in another data centre is not waited for, and may lack the last writes.
                 boolean mayLack = (stop != null && stop.hasOwnWrites())
                         || (state.replication().isPerDataCenter() && !before.isInOneDataCenter());
@@ -442,7 +447,14 @@ final class RollCall {
     private boolean isVoteNeeded(NodeId closing, RingState state) {
         return state.holders().contains(closing)
                 && state.voters().contains(closing)
-                && sparedVotes(closing, state) == 0;
+                && sparedVotes(closing, state) <= 0
+                && hasMajority(state);
+    }
+
+    /** Members that are being closed still vote. */
+    private boolean hasMajority(RingState state) {
+        List<NodeId> voters = state.voters();
+        return 2 * voters.stream().filter(this::isThere).count() > voters.size();
     }
 
     /** How many more voters are there than a majority takes. */

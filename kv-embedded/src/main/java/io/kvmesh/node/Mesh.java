@@ -184,7 +184,12 @@ final class Mesh implements Membership.Listener {
                 settler,
                 permits);
         bootstrap = new Bootstrap(
-                repairSeams, config.streamBytesPerSecond(), this::useStore, membership::streamed, membership::roomMade);
+                repairSeams,
+                config.streamBytesPerSecond(),
+                config.gcGrace().toNanos() / 1_000,
+                this::useStore,
+                membership::streamed,
+                membership::roomMade);
         repairHistory = new RepairHistory(config.partitions(), config.gcGrace().toNanos() / 1_000, this::useStore);
         rebuild =
                 new Rebuild(repairSeams, repairHistory, fence, config.gcGrace().toNanos() / 1_000, this::useStore);

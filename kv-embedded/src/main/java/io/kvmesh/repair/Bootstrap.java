@@ -29,6 +29,7 @@ public final class Bootstrap {
 
     private final RepairSeams seams;
     private final long bytesPerSecondMax;
+    private final long gcGraceMicros;
     private final Consumer<Consumer<NodeStore>> storeAccess;
     private final Consumer<RingEpoch> streamed;
     private final Runnable onRoomMade;
@@ -36,7 +37,7 @@ public final class Bootstrap {
     private final Job makingRoom;
     private @Nullable GainRun run;
     private volatile long pauseNanos = PAUSE_NANOS_MIN;
-    /** Where nothing is stored that was written before a state of the ring. */
+    /** Where nothing is stored that may be older than a forgotten deletion, by a state of the ring. */
     private Room room = new Room(RingEpoch.NONE, new BitSet());
     /** What is being made; two that drop at once would begin each other's work anew, without end. */
     private @Nullable Room wantedRoom;
@@ -53,12 +54,14 @@ public final class Bootstrap {
     public Bootstrap(
             RepairSeams seams,
             long bytesPerSecondMax,
+            long gcGraceMicros,
             Consumer<Consumer<NodeStore>> storeAccess,
             Consumer<RingEpoch> streamed,
             Runnable onRoomMade) {
         this.onRoomMade = onRoomMade;
         this.seams = seams;
         this.bytesPerSecondMax = bytesPerSecondMax;
+        this.gcGraceMicros = gcGraceMicros;
         this.storeAccess = storeAccess;
         this.streamed = streamed;
         this.fetching = seams.jobs().add("fetching partitions", this::fetch);
@@ -135,8 +138,9 @@ public final class Bootstrap {
     }
 
     /**
-     * Sees to it that nothing is stored here of partitions that the next state of the ring gives to this member: it may
-     * be older than tombstones that the others have dropped. Recent cells of maps with siblings stay.
+     * Drops what is stored here of partitions that the next state of the ring gives to this member: it may be older
+     * than tombstones that the others have dropped. Recent cells of maps with siblings stay. So do all cells if all are
+     * recent, since a drop rewrites every table, and no deletion of a recent cell has been forgotten.
      *
      * @param partitions none if all that is stored may stay
      * @return whether that is so, and nothing is being dropped any more; if not, this is to be called again
@@ -165,8 +169,13 @@ public final class Bootstrap {
             wanted = wantedRoom;
         }
         if (wanted != null) {
-            boolean dropped = StoredPartitions.dropStale(
-                    seams, wanted.partitions(), () -> seams.view().get().epoch().equals(wanted.since()));
+            // The other half of gc grace allows for clocks that differ.
+            long recentMicros = seams.clock().wallMicros() - gcGraceMicros / 2;
+            boolean dropped = !StoredPartitions.haveCellBefore(seams.engine(), wanted.partitions(), recentMicros)
+                    || StoredPartitions.dropStale(
+                            seams,
+                            wanted.partitions(),
+                            () -> seams.view().get().epoch().equals(wanted.since()));
             synchronized (this) {
                 wantedRoom = null;
                 if (dropped) {

@@ -43,7 +43,7 @@ import org.slf4j.LoggerFactory;
  * MapDescriptor#setAside}. Its schema, its partition tombstones and its drop records are left behind.
  *
  * <p>A partition is given to those replicas that are alive, to be read, even if others are not; then it is to be handed
- * over again.
+ * over again, unless those are away.
  *
  * <p>Nothing is handed over to replicas from which others are just fetching the partition: those may be past the keys
  * that arrive now. Replicas that know of such a change refuse to say that they have it.

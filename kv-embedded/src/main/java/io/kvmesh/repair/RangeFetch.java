@@ -118,7 +118,7 @@ final class RangeFetch {
         // Before the page is stored, which is activity itself.
         boolean isBusy = givingWay && seams.engine().activity() != activity;
         PageMessages.partsOf(span, partitions).forEach(part -> seams.replica().inherit(part, page.horizonMicros()));
-        LocalWrites.write(seams, map.id(), settling && leg > 0 ? settleDifferences(span, page) : page.cells());
+        LocalWrites.write(seams, map.id(), settling ? settleDifferences(span, page) : page.cells());
         long pageBytes = bytesOf(page.cells());
         cells += page.cells().size();
         bytes += pageBytes;
@@ -155,13 +155,15 @@ final class RangeFetch {
     }
 
     /**
-     * Settles each key in which a page differs from what is stored here, if the newer cell was computed.
+     * Settles each key in which a page differs from what is stored here, if the newer cell was computed. A newer cell
+     * of the first source is merely copied. What is stored here then is left from an earlier time as a replica.
      *
      * @return the cells of the page whose versions are not stored here
      */
     private List<KeyedCell> settleDifferences(KeySpan span, Page page) {
         TreeMap<Key, Cell> newer = new TreeMap<>();
         page.cells().forEach(each -> newer.put(each.key(), each.cell()));
+        Set<Key> newerHere = new HashSet<>();
         Set<Key> equal = new HashSet<>();
         KeySpan covered = page.more() ? KeySpan.closed(span.from(), newer.lastKey()) : span;
         for (KeySpan part : PageMessages.partsOf(covered, partitions)) {
@@ -173,6 +175,7 @@ final class RangeFetch {
                     int order = theirs == null ? 1 : here.version().compareTo(theirs.version());
                     if (order > 0 && !here.version().isPlain()) {
                         newer.put(key, here.cell());
+                        newerHere.add(key);
                     } else if (order >= 0) {
                         newer.remove(key);
                     }
@@ -186,6 +189,7 @@ final class RangeFetch {
                 map.id(),
                 newer.entrySet().stream()
                         .filter(each -> !each.getValue().version().isPlain())
+                        .filter(each -> leg > 0 || newerHere.contains(each.getKey()))
                         .map(each -> new KeyedCell(each.getKey(), each.getValue()))
                         .toList());
         return page.cells().stream().filter(each -> !equal.contains(each.key())).toList();

@@ -2,8 +2,11 @@ package io.kvmesh.repair;
 
 import io.kvmesh.api.CorruptDataException;
 import io.kvmesh.model.KeySpan;
+import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.MapId;
+import io.kvmesh.replica.PageMessages;
 import io.kvmesh.storage.CellCursor;
+import io.kvmesh.storage.Clearings;
 import io.kvmesh.storage.StorageEngine;
 import java.util.BitSet;
 import java.util.OptionalLong;
@@ -22,6 +25,37 @@ final class StoredPartitions {
         BitSet found = new BitSet();
         engine.maps().forEach(map -> addStored(engine, map.id(), among, found));
         return found;
+    }
+
+    /**
+     * Whether some partitions have a cell from before a time, or damage that may hide one. Reads them up to the first
+     * such cell. Clearings and the agreements on maps do not count, since they are never deleted.
+     */
+    static boolean haveCellBefore(StorageEngine engine, BitSet partitions, long micros) {
+        for (MapDescriptor map : engine.maps()) {
+            if (map.equals(Clearings.MAP) || map.name().equals(MapDescriptor.AGREEMENTS_NAME)) {
+                continue;
+            }
+            for (KeySpan span : PageMessages.partsOf(KeySpan.ALL, partitions)) {
+                if (hasCellBefore(engine, map.id(), span, micros)) {
+                    return true;
+                }
+            }
+        }
+        return false;
+    }
+
+    private static boolean hasCellBefore(StorageEngine engine, MapId map, KeySpan span, long micros) {
+        try (CellCursor cursor = engine.scan(map, span.from(), span.to())) {
+            while (cursor.next()) {
+                if (cursor.record().timestampMicros() < micros) {
+                    return true;
+                }
+            }
+            return false;
+        } catch (CorruptDataException e) {
+            return true;
+        }
     }
 
     /**

@@ -12,9 +12,13 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** A member makes room for partitions that it is about to gain, step by step. */
 class BootstrapTest {
+    private static final long GC_GRACE_MICROS = 60_000_000;
+    private static final long OLD_MICROS = -GC_GRACE_MICROS;
     private static final int PARTITION = 3;
     private static final Key PARIS = RepairMesh.key(PARTITION, "paris");
     private static final Key OSLO = RepairMesh.key(PARTITION + 1, "oslo");
@@ -36,7 +40,7 @@ class BootstrapTest {
                 }
                 return gainer.view();
             });
-            gainer.write(PARIS, RepairMesh.cell("left", 10));
+            gainer.write(PARIS, RepairMesh.cell("left", OLD_MICROS));
             gainer.write(OSLO, RepairMesh.cell("kept", 10));
             gainer.engine.flush();
             assertThat(bootstrap.makeRoom(gained())).isFalse();
@@ -65,8 +69,8 @@ class BootstrapTest {
             nextState(mesh);
             RepairMesh.Member gainer = mesh.member(3);
             Bootstrap bootstrap = bootstrap(gainer, gainer::view);
-            gainer.write(PARIS, RepairMesh.cell("left", 10));
-            gainer.write(OSLO, RepairMesh.cell("left", 10));
+            gainer.write(PARIS, RepairMesh.cell("left", OLD_MICROS));
+            gainer.write(OSLO, RepairMesh.cell("left", OLD_MICROS));
             assertThat(bootstrap.makeRoom(gained())).isFalse();
             mesh.scheduler.runAll();
             assertThat(bootstrap.makeRoom(gained())).isTrue();
@@ -78,6 +82,27 @@ class BootstrapTest {
 
             assertThat(bootstrap.makeRoom(more)).isTrue();
             assertThat(gainer.read(OSLO)).isNull();
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource({"0.4, true", "0.6, false"})
+    void leftoversStayOnlyIfAllOfThemAreRecent(double ageInGcGraces, boolean stays) throws IOException {
+        try (RepairMesh mesh = new RepairMesh(directory).add(4)) {
+            nextState(mesh);
+            RepairMesh.Member gainer = mesh.member(3);
+            Bootstrap bootstrap = bootstrap(gainer, gainer::view);
+            long nowMicros = gainer.seams.clock().wallMicros();
+            gainer.write(PARIS, RepairMesh.cell("recent", nowMicros));
+            gainer.write(
+                    RepairMesh.key(PARTITION, "Rome"),
+                    RepairMesh.cell("older", nowMicros - (long) (ageInGcGraces * GC_GRACE_MICROS)));
+
+            assertThat(bootstrap.makeRoom(gained())).isFalse();
+            mesh.scheduler.runAll();
+
+            assertThat(bootstrap.makeRoom(gained())).isTrue();
+            assertThat(gainer.read(PARIS) != null).isEqualTo(stays);
         }
     }
 
@@ -104,6 +129,6 @@ class BootstrapTest {
                 usual.jobs(),
                 usual.settler(),
                 usual.permits());
-        return new Bootstrap(seams, 1 << 20, action -> {}, change -> {}, () -> {});
+        return new Bootstrap(seams, 1 << 20, GC_GRACE_MICROS, action -> {}, change -> {}, () -> {});
     }
 }

@@ -63,6 +63,22 @@ class LastReplicaTest {
         expectService();
     }
 
+    @Test
+    void membersThatAreClosedAtOnceAndNeedNotLeaveGoAwayTogether() {
+        // With racks, each partition has a replica on the first member.
+        cluster = SimCluster.of(4)
+                .configureEach((index, builder) -> builder.rack("rack-" + Math.min(index, 2)))
+                .seed(1)
+                .start();
+        IntStream.range(0, KEYS).forEach(key -> map(0).set(key, VALUE));
+        cluster.runFor(Duration.ofSeconds(1));
+
+        closeTogether(Duration.ZERO, 1, 2, 3);
+
+        assertThat(admin(0).away()).hasSize(3);
+        expectService();
+    }
+
     @ParameterizedTest
     @ValueSource(ints = {1, 2, 3})
     void podsWithEmptyDirectoriesReplaceEachOther(int replicas) {

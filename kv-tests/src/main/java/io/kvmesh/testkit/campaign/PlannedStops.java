@@ -29,11 +29,18 @@ import java.util.stream.IntStream;
  *       the middle of the join or leave, provided that another one holds all its keys.
  *   <li>All other members are called from before the close until they have long missed the closed member.
  * </ol>
+ *
+ * <p>Some rounds scale the ring down instead: all members but one or two are closed, in turn or at nearly the same
+ * moment. The members that stay must then serve all keys.
  */
 final class PlannedStops {
     static final String CHECKER = "PlannedStopsFailNoCall";
 
     private static final int ROUNDS = 4;
+    private static final double SCALE_DOWN_CHANCE = 0.6;
+    /** At this speed each leave ends well within the time of a close. */
+    private static final long FAST_BYTES_PER_SECOND = 1 << 20;
+
     private static final int BALLAST_KEYS = 200;
     /** Keys for each caller: enough to meet most partitions. */
     private static final int PROBE_KEYS = 16;
@@ -69,6 +76,11 @@ final class PlannedStops {
         this.random = random;
     }
 
+    /** Mostly so slow that a close falls into the middle of a join or leave. */
+    static long drawStreamSpeed(RandomSource random) {
+        return random.chance(0.3) ? FAST_BYTES_PER_SECOND : 1_024L << random.nextInt(4);
+    }
+
     /** Returns the violations, when all members are in the ring and healthy again. */
     List<Violation> run() {
         IntStream.range(0, BALLAST_KEYS).forEach(key -> map(cluster.member(0)).set("ballast-" + key, 0L));
@@ -78,11 +90,48 @@ final class PlannedStops {
             cluster.runFor(settings.operationTimeout());
             cluster.members().forEach(member -> avoided.add(member.index()));
             cluster.runFor(settings.operationTimeout().multipliedBy(2));
-            playRound();
+            if (cluster.members().size() > 2
+                    && settings.upkeep().streamBytesPerSecond() >= FAST_BYTES_PER_SECOND
+                    && random.chance(SCALE_DOWN_CHANCE)) {
+                scaleDown();
+            } else {
+                playRound();
+            }
             restore();
         }
         avoided.clear();
         return violations;
+    }
+
+    private void scaleDown() {
+        List<SimMember> members = new ArrayList<>(cluster.members());
+        Collections.rotate(members, random.nextInt(members.size()));
+        int staying = 1 + random.nextInt(2);
+        boolean inTurn = random.chance(0.5);
+        String story = "all members but " + staying + " were closed " + (inTurn ? "in turn" : "at once");
+        cluster.loop().note(story);
+        List<SimMember> closing = members.subList(staying, members.size());
+        for (SimMember member : closing) {
+            if (inTurn) {
+                member.stop();
+            } else {
+                Duration delay = Duration.ofNanos(random.nextLong(100_000L << random.nextInt(10)));
+                cluster.run("closing", () -> {
+                    SimThread.sleep(delay);
+                    member.stop();
+                });
+            }
+        }
+        cluster.runUntil(story, () -> closing.stream().noneMatch(SimMember::isAlive), LIMIT);
+        try {
+            for (int key = 0; key < BALLAST_KEYS; key += BALLAST_KEYS / PROBE_KEYS) {
+                if (map(members.get(0)).put("ballast-" + key, 0L) == null) {
+                    fail(story + ", and the key ballast-" + key + " is lost");
+                }
+            }
+        } catch (KvException e) {
+            fail(story + ", and a call through m" + members.get(0).index() + " failed: " + e.getMessage());
+        }
     }
 
     private void playRound() {

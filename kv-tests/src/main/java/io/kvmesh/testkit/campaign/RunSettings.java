@@ -200,7 +200,7 @@ record RunSettings(
                 compaction,
                 Duration.ofHours(1),
                 slowness,
-                new Upkeep(true, Duration.ZERO, 1_024L << random.nextInt(4)));
+                new Upkeep(true, Duration.ZERO, PlannedStops.drawStreamSpeed(random)));
     }
 
     /** Two keys that are read many times between two writes, also by members that are no replicas. */
