@@ -2,7 +2,7 @@ package io.kvmesh.http;
 
 import io.kvmesh.api.HttpConfig.Token;
 import io.kvmesh.api.HttpRole;
-import java.nio.charset.StandardCharsets;
+import io.kvmesh.security.TextFiles;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.util.ArrayList;
@@ -26,11 +26,8 @@ final class TokenFile {
      */
     static List<Token> addTo(List<Token> configured, Path file, byte[] contents) throws GeneralSecurityException {
         List<Token> tokens = new ArrayList<>(configured);
-        List<String> lines = new String(contents, StandardCharsets.UTF_8)
-                .replace("\uFEFF", "")
-                .lines()
-                .map(String::strip)
-                .toList();
+        List<String> lines =
+                TextFiles.decode(contents).lines().map(String::strip).toList();
         for (int i = 0; i < lines.size(); i++) {
             if (lines.get(i).isEmpty() || lines.get(i).startsWith("#")) {
                 continue;

@@ -1,7 +1,6 @@
 package io.kvmesh.security;
 
 import java.io.ByteArrayInputStream;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.security.KeyFactory;
@@ -39,7 +38,7 @@ final class Pem {
     /** @throws GeneralSecurityException if a block has no end, as while the file is being written */
     Pem(Path file, byte[] bytes) throws GeneralSecurityException {
         this.file = file;
-        String text = new String(bytes, StandardCharsets.ISO_8859_1);
+        String text = TextFiles.decode(bytes);
         int at = text.indexOf(BEGIN);
         while (at >= 0) {
             int labelEnd = text.indexOf(DASHES, at + BEGIN.length());
@@ -54,7 +53,7 @@ final class Pem {
     }
 
     static boolean isPem(byte[] bytes) {
-        return new String(bytes, StandardCharsets.ISO_8859_1).contains(BEGIN);
+        return TextFiles.decode(bytes).contains(BEGIN);
     }
 
     /** At least one, in the order of the file. */

@@ -6,18 +6,22 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.kvmesh.api.HttpConfig.Token;
 import io.kvmesh.api.HttpRole;
+import java.nio.charset.Charset;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.util.List;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class TokenFileTest {
     private static final String SECRET = "a-secret-of-this-test";
 
-    @Test
-    void addsATokenForEachLine() throws GeneralSecurityException {
+    @ParameterizedTest
+    @ValueSource(strings = {"UTF-8", "UTF-16LE", "UTF-16BE"})
+    void addsATokenForEachLine(Charset charset) throws GeneralSecurityException {
         Token configured = new Token("first", HttpRole.ADMIN, "another-secret-of-this-test");
-        byte[] text = ("\uFEFF# scrapers\r\n\r\n  second\tRead  " + SECRET + " \r\n").getBytes(UTF_8);
+        byte[] text = ("\uFEFF# scrapers\r\n\r\n  second\tRead  " + SECRET + " \r\n").getBytes(charset);
         assertThat(TokenFile.addTo(List.of(configured), Path.of("tokens"), text))
                 .containsExactly(configured, new Token("second", HttpRole.READ, SECRET));
     }

@@ -11,8 +11,10 @@ import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.concurrent.FutureTask;
 import javax.net.ssl.SSLSocket;
 import org.jspecify.annotations.Nullable;
@@ -63,6 +65,15 @@ class CredentialsTest {
         assertThat(nameShown(load("all.pem", null, "ca.pem"), member("one"))).isEqualTo("CN=own");
 
         assertRefused("own.pem", "own.key", "with a chain to an authority in");
+    }
+
+    @Test
+    void readsPemInUtf16() throws Exception {
+        for (String name : List.of("two.pem", "two.key", "ca.pem")) {
+            Files.writeString(directory.resolve("wide-" + name), "\uFEFF" + read(name), StandardCharsets.UTF_16LE);
+        }
+        assertThat(nameShown(load("wide-two.pem", "wide-two.key", "wide-ca.pem"), member("one")))
+                .isEqualTo("CN=two");
     }
 
     @Test
