@@ -6,6 +6,7 @@ import java.sql.SQLException;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import javax.sql.DataSource;
 
@@ -23,6 +24,9 @@ final class JdbcTieBreaker implements TieBreaker {
     private static final String RING = "ring";
 
     private static final Pattern TABLE_NAME = Pattern.compile("([A-Za-z_]\\w*\\.){0,2}[A-Za-z_]\\w*");
+    /** Reaches to the end of the text, since a password can have spaces. */
+    private static final Pattern URL = Pattern.compile("(jdbc:\\w*).*", Pattern.DOTALL);
+
     private static final String OF_ENTRY = " WHERE cluster_name = ? AND entry_name = ?";
     private static final int ADDRESS_LIFE_SECONDS = 60;
     private static final int SQLITE_ERROR = 1;
@@ -107,8 +111,16 @@ final class JdbcTieBreaker implements TieBreaker {
             return work.run(session);
         } catch (SQLException e) {
             hasSeenTable = false;
-            throw new IOException("cannot use table " + table + ": " + e.getMessage(), e);
+            throw failureOf(e);
         }
+    }
+
+    /** A driver that is missing or cannot parse its URL quotes it with the password, and the text goes to Health. */
+    private IOException failureOf(SQLException e) {
+        Matcher url = URL.matcher(String.valueOf(e.getMessage()));
+        boolean hasUrl = url.find();
+        String message = "cannot use table " + table + ": " + url.replaceFirst("$1...");
+        return hasUrl ? new IOException(message) : new IOException(message, e);
     }
 
     private void createTableIfMissing(SqlSession session) throws SQLException, IOException {

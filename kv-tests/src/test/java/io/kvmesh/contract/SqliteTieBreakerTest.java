@@ -7,6 +7,8 @@ import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException
 import io.kvmesh.api.TieBreaker;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.sql.Connection;
+import java.sql.DriverManager;
 import java.sql.SQLException;
 import javax.sql.DataSource;
 import org.junit.jupiter.api.BeforeEach;
@@ -51,6 +53,20 @@ class SqliteTieBreakerTest extends JdbcTieBreakerContract {
         assertThatIOException()
                 .isThrownBy(() -> member().compareAndSet(CLUSTER, TieBreaker.NO_ROW, row(1)))
                 .withMessageContaining("does not take the row");
+    }
+
+    @Test
+    void aFailureDoesNotShowThePasswordInAUrl() {
+        DataSource withoutDriver = new SQLiteDataSource() {
+            @Override
+            public Connection getConnection() throws SQLException {
+                return DriverManager.getConnection("jdbc:unknown://localhost/shop?password=of this test");
+            }
+        };
+        assertThatIOException()
+                .isThrownBy(() -> TieBreaker.jdbc(withoutDriver).read(CLUSTER))
+                .withMessageEndingWith("No suitable driver found for jdbc:unknown...")
+                .withNoCause();
     }
 
     @Test
