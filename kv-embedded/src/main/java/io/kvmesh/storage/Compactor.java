@@ -1,6 +1,5 @@
 package io.kvmesh.storage;
 
-import io.kvmesh.api.Compaction;
 import io.kvmesh.api.CorruptDataException;
 import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.api.StoreException;
@@ -290,18 +289,9 @@ final class Compactor {
 
     /** Samples some tables of a map for bytes that a compaction would free. False if all are sampled already. */
     private boolean sampleNext(MapStore map) {
-        return map.overwrites().look(toSample(map))
+        return map.overwrites().look(map.tablesToSample())
                 || (rewritesExpiredValues
                         && map.expiredValues().sampleNext(map.view().tables(), pastMicros.getAsLong()));
-    }
-
-    /** None of a map with windows, whose tables are kept apart. */
-    private static List<TableReader> toSample(MapStore map) {
-        return map.policy().strategy() == Compaction.Strategy.TIME_WINDOW
-                ? List.of()
-                : map.view().tables().stream()
-                        .filter(table -> !table.isDamaged())
-                        .toList();
     }
 
     /** The next merge of a map; null if none is due, or has room. The caller holds the monitor. */

@@ -91,6 +91,13 @@ final class MapStore {
         return policy;
     }
 
+    /** The tables in which compaction looks for overwritten keys. None with time windows, whose tables stay apart. */
+    List<TableReader> tablesToSample() {
+        return policy.strategy() == Compaction.Strategy.TIME_WINDOW
+                ? List.of()
+                : view().tables().stream().filter(table -> !table.isDamaged()).toList();
+    }
+
     void policy(Compaction changed) {
         policy = changed;
     }

@@ -33,7 +33,7 @@ import org.slf4j.LoggerFactory;
  * </ol>
  *
  * So a session is agreed on each side only after a frame went there and back. A peer that gives no answers any more is
- * greeted again, and so dialled anew if need be. A peer whose connection was closed is greeted at once. If its address
+ * greeted again, and so redialled if need be. A peer whose connection was closed is greeted at once. If its address
  * then refuses the connection, or another member answers there, its requests fail and the listener is told.
  */
 final class Handshake {
