@@ -24,7 +24,7 @@ final class Instances {
     private static final Duration WAIT_MAX = Duration.ofMinutes(2);
     private static final Duration WAIT_QUIET_MAX = Duration.ofSeconds(10);
     private static final long STEADY_MILLIS = 1_000;
-    private static final String LOAD = "begin threads=2 writes=50 perSecond=100";
+    private static final String LOAD = "begin threads=2 writes=50 perSecond=50";
 
     private final ScenarioMesh mesh;
     private final Narrator narrator;
@@ -91,6 +91,12 @@ final class Instances {
         members.forEach(member -> mesh.launch(member, setUp));
         quoteLogsIfFailing(() -> members.forEach(mesh::awaitReady));
         await("members " + members + " are ready", () -> allSay(members, "isReady"));
+        // The library logs the time of open(), which tells its part from that of the JVM's start.
+        for (int member : members) {
+            mesh.member(member).logLines().stream()
+                    .filter(line -> line.contains(" is ready after "))
+                    .forEach(line -> narrator.note("member %d: %s", member, line.split(",", 2)[0]));
+        }
     }
 
     void beginCalls(int member, int share) {

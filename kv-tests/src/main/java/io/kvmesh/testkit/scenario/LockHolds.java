@@ -20,7 +20,7 @@ import java.util.Optional;
 final class LockHolds {
     private static final Duration LEASE = Duration.ofSeconds(1);
     /** Long enough that two sides which both grant the lock soon hold it at the same time. */
-    private static final Duration WORK = Duration.ofMillis(30);
+    private static final Duration WORK = Duration.ofMillis(50);
 
     private final List<Hold> holds;
 

@@ -6,7 +6,7 @@ import org.jspecify.annotations.Nullable;
 
 /** A thread that repeats one call with pauses, and notes its outcomes. Started and stopped by one thread. */
 final class Trickle {
-    private static final Duration PAUSE = Duration.ofMillis(40);
+    private static final Duration PAUSE = Duration.ofMillis(80);
 
     private final CallOutcomes outcomes = new CallOutcomes(System.nanoTime());
     private final Runnable call;
