@@ -15,7 +15,7 @@ import java.util.TreeSet;
 
 /**
  * Tells other members this member's present state, and learns the state that each of them has after it was told.
- * Confined to the control lane. Of two members that change their states and then do this, at least one learns of the
+ * Confined to the control thread. Of two members that change their states and then do this, at least one learns of the
  * other's change.
  *
  * <p>It takes no message of its own. The state is followed by a digest that claims an older version of this member and

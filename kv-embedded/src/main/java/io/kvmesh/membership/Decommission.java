@@ -1,5 +1,6 @@
 package io.kvmesh.membership;
 
+import io.kvmesh.api.MemberState;
 import io.kvmesh.gossip.EndpointState;
 import io.kvmesh.gossip.EndpointState.EndpointStatus;
 import io.kvmesh.gossip.GossipMessage.Delta;
@@ -27,7 +28,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Takes a member that is being closed out of the ring first, if it has the last living replica of a partition or its
- * directory will not return. Confined to the control lane. The {@link RingPlanner} proposes the states.
+ * directory will not return. Confined to the control thread. The {@link RingPlanner} proposes the states.
  *
  * <ol>
  *   <li>The closing member tells that it stops, and waits for the others to acknowledge: see {@link StateExchange}. So
@@ -106,8 +107,14 @@ final class Decommission {
     boolean holdsBack(StopRequest request) {
         RingState state = views.rings().state();
         if (state == null || !state.isServing()) {
-            request.report(false, Optional.empty());
-            return false;
+            // The older ring gets this member's keys only after the member has moved there.
+            boolean awaitsMove = state != null
+                    && state.phase() == Phase.DISSOLVED
+                    && request.leave() == Leave.ALWAYS
+                    && !roster.others(MemberState.ALIVE).isEmpty()
+                    && nowNanos() - request.leaveDeadlineNanos() < 0;
+            request.report(awaitsMove, Optional.empty());
+            return awaitsMove;
         }
         List<NodeId> silent = unacknowledged(state);
         if (nowNanos() - beganNanos < ACKNOWLEDGEMENT_NANOS

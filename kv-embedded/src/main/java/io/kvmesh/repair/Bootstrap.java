@@ -27,6 +27,9 @@ public final class Bootstrap {
 
     private static final long PAUSE_NANOS_MAX = TimeUnit.SECONDS.toNanos(1);
 
+    /** Other members may have a shorter gc grace: that of ephemeral members is an hour by default. */
+    private static final long RECENT_MICROS_MAX = TimeUnit.MINUTES.toMicros(30);
+
     private final RepairSeams seams;
     private final long bytesPerSecondMax;
     private final long gcGraceMicros;
@@ -170,7 +173,7 @@ public final class Bootstrap {
         }
         if (wanted != null) {
             // The other half of gc grace allows for clocks that differ.
-            long recentMicros = seams.clock().wallMicros() - gcGraceMicros / 2;
+            long recentMicros = seams.clock().wallMicros() - Math.min(gcGraceMicros / 2, RECENT_MICROS_MAX);
             boolean dropped = !StoredPartitions.haveCellBefore(seams.engine(), wanted.partitions(), recentMicros)
                     || StoredPartitions.dropStale(
                             seams,

@@ -29,7 +29,7 @@ import java.util.function.BooleanSupplier;
  * is the other member's part.
  *
  * <ol>
- *   <li>This member sends hashes of its keys with such stamps, see {@link KeyRuns}. Tables without
+ *   <li>This member sends hashes of its keys with such timestamps, see {@link KeyRuns}. Tables without
  *       such stamps are not read, and partitions without such keys cost no message.
  *   <li>Of the runs in which the other member differs it offers keys and versions, and pushes the cells that are asked
  *       for.

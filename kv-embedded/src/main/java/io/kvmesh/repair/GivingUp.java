@@ -49,7 +49,7 @@ public final class GivingUp {
     private final BitSet handed = new BitSet();
 
     private boolean dropping;
-    /** Whether a pass has tried to hand over every partition since this member has last held any. */
+    /** Whether the living replicas have got every partition since this member has last held any, in this ring. */
     private boolean offeredAll;
 
     private long retryNanos = RETRY_NANOS_MIN;
@@ -100,6 +100,8 @@ public final class GivingUp {
             if (current.epoch().equals(viewedAt)) {
                 return;
             }
+            offeredAll &=
+                    viewedAt != null && viewedAt.lineage() == current.epoch().lineage();
             viewedAt = current.epoch();
             retryNanos = RETRY_NANOS_MIN;
             // What is written from here on was not handed over.
@@ -123,7 +125,7 @@ public final class GivingUp {
         }
     }
 
-    /** Whether this member holds no partition, and has offered all that it stores to the living replicas once. */
+    /** Whether this member holds no partition, and the living replicas have got all that it stores. */
     public synchronized boolean hasOfferedAll() {
         return offeredAll;
     }
@@ -181,19 +183,25 @@ public final class GivingUp {
                 String failure = handOver(partition, check, aside);
                 obstacle = failure == null ? obstacle : "partition " + partition + ": " + failure;
             }
-            endOffers(view);
+            toHand.andNot(offers.partitions);
+            noteOffers(view, toHand);
             dropped = !found.isEmpty() && drop();
         } catch (KvException e) {
             obstacle = String.valueOf(e.getMessage());
-            endOffers(view);
         }
         long pauseNanos = endPass(obstacle);
         // To see that nothing came meanwhile.
         return dropped ? 0 : pauseNanos;
     }
 
-    private synchronized void endOffers(ClusterView began) {
-        offeredAll = keptBy(began).isEmpty() && keptBy(seams.view().get()).isEmpty();
+    /** @param failed the partitions that the pass could not give to their living replicas */
+    private synchronized void noteOffers(ClusterView began, BitSet failed) {
+        ClusterView now = seams.view().get();
+        offeredAll = failed.isEmpty()
+                && !began.ring().members().isEmpty()
+                && began.epoch().lineage() == now.epoch().lineage()
+                && keptBy(began).isEmpty()
+                && keptBy(now).isEmpty();
     }
 
     /** What is stored here and is not this member's. */

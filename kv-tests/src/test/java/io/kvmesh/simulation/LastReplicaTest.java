@@ -103,6 +103,21 @@ class LastReplicaTest {
     }
 
     @Test
+    void anEphemeralMemberOfAYoungerRingIsClosedOnlyAfterItsHandOver() {
+        cluster = SimCluster.of(2).configure(KvConfig.Builder::ephemeral).seed(1);
+        cluster.network().cut(0, 1);
+        cluster.members().forEach(SimMember::start);
+        IntStream.range(0, KEYS).forEach(key -> map(1).set(key, VALUE));
+        cluster.network().heal();
+        String older = admin(0).ring().id();
+        cluster.runUntil("the rings meet", () -> admin(1).ring().id().equals(older), LIMIT);
+
+        cluster.member(1).stop();
+
+        expectService();
+    }
+
+    @Test
     void theOnlyMemberLetsANewcomerJoinBeforeItStops() {
         start(1, 2, 3);
         cluster.network().use(LinkSettings.RELIABLE.withDelay(Duration.ofMillis(5), Duration.ofMillis(5)));
