@@ -15,7 +15,7 @@ import java.util.function.BooleanSupplier;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /**
  * A join or leave of a small ring takes a few hundred round trips at most, and waits for no round of gossip. A round
@@ -28,6 +28,9 @@ class QuickJoinsTest {
     private static final Duration STEP_MAX = Duration.ofMillis(600);
 
     private SimCluster cluster = SimCluster.of(1).seed(1);
+    /** A refused call makes a member ask for the state of the ring, which hides some waits. */
+    private boolean isUnderLoad;
+
     private int calls;
 
     @AfterEach
@@ -37,8 +40,9 @@ class QuickJoinsTest {
 
     @Tag("slow")
     @ParameterizedTest
-    @ValueSource(ints = {1, 2, 3})
-    void aMemberJoinsAndAnotherOneLeavesQuicklyUnderLoad(int members) {
+    @CsvSource({"1, true", "2, true", "3, true", "3, false"})
+    void aMemberJoinsAndAnotherOneLeavesQuickly(int members, boolean withLoad) {
+        isUnderLoad = withLoad;
         cluster = SimCluster.of(members + 1)
                 .configure(builder ->
                         builder.partitions(1_024).memtableBytes(4 << 20).gossipInterval(Duration.ofSeconds(5)))
@@ -69,8 +73,10 @@ class QuickJoinsTest {
     private void callUntil(int member, BooleanSupplier isDone) {
         long beganNanos = cluster.loop().nowNanos();
         while (!isDone.getAsBoolean() && since(beganNanos).toSeconds() < 60) {
-            int key = calls++ % KEYS;
-            assertThat(map(member, key).put(key, "value")).isEqualTo("value");
+            if (isUnderLoad) {
+                int key = calls++ % KEYS;
+                assertThat(map(member, key).put(key, "value")).isEqualTo("value");
+            }
             cluster.runFor(Duration.ofMillis(10));
         }
     }
