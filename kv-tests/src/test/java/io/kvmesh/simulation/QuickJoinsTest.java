@@ -28,7 +28,7 @@ class QuickJoinsTest {
     private static final Duration STEP_MAX = Duration.ofMillis(600);
 
     private SimCluster cluster = SimCluster.of(1).seed(1);
-    /** A refused call makes a member ask for the state of the ring, which hides some waits. */
+    /** Calls spread the state of the ring, so a join without them must be quick by its own messages. */
     private boolean isUnderLoad;
 
     private int calls;
