@@ -48,13 +48,13 @@ class GainProgressTest {
     void whatWasSavedCountsForThatChangeOnly() {
         try (NodeStore store = SqliteNodeStore.open(directory)) {
             GainProgress before = progress(CHANGE, action -> action.accept(store));
-            before.fetched(MAP.id(), 3, 9);
+            before.fetched(MAP.id(), range(3, 9));
             before.save();
             assertThat(before.isSaved()).isTrue();
-            before.fetched(MAP.id(), 63, 63);
-            before.fetched(OTHER.id(), 0, 1);
+            before.fetched(MAP.id(), range(63, 63));
+            before.fetched(OTHER.id(), range(0, 1));
             before.save();
-            before.fetched(MAP.id(), 20, 21);
+            before.fetched(MAP.id(), range(20, 21));
             assertThat(before.isSaved()).isFalse();
         }
         BitSet saved = range(3, 9);
@@ -84,7 +84,7 @@ class GainProgressTest {
     void whatCannotBeSavedIsSavedTheNextTime() {
         List<Consumer<NodeStore>> actions = new ArrayList<>();
         GainProgress progress = progress(CHANGE, actions::add);
-        progress.fetched(MAP.id(), 1, 1);
+        progress.fetched(MAP.id(), range(1, 1));
         progress.save();
         NodeStore closed = SqliteNodeStore.open(directory);
         closed.close();
