@@ -183,20 +183,29 @@ final class Mesh implements Membership.Listener {
                 jobs,
                 settler,
                 permits);
+        long graceMicros = config.gcGrace().toNanos() / 1_000;
         bootstrap = new Bootstrap(
                 repairSeams,
                 config.streamBytesPerSecond(),
-                config.gcGrace().toNanos() / 1_000,
+                graceMicros,
                 this::useStore,
                 membership::streamed,
                 membership::roomMade);
-        repairHistory = new RepairHistory(config.partitions(), config.gcGrace().toNanos() / 1_000, this::useStore);
-        rebuild =
-                new Rebuild(repairSeams, repairHistory, fence, config.gcGrace().toNanos() / 1_000, this::useStore);
+        repairHistory = new RepairHistory(config.partitions(), graceMicros, this::useStore);
+        rebuild = new Rebuild(repairSeams, repairHistory, fence, graceMicros, this::useStore);
         directoryHistory = new DirectoryHistory(repairSeams, rebuild, this::useStore);
         givingUp = new GivingUp(repairSeams, repairHistory, membership::handedOver, membership::roomMade);
         briefings = new Briefings(repairSeams, this::isReady, membership::onAttendanceNews);
         promiseBound = new PromiseBound(stamps, this::useStore);
+        serveCoordinators(engine, stamps, replica);
+        damageRepair = new DamageRepair(repairSeams);
+        handoff = newHandoff(engine, stamps, replica);
+        plannedStop = new PlannedStop(config, environment, engine, membership, givingUp, handoff);
+        antiEntropy = newAntiEntropy(engine, stamps);
+        clocks = new MemberClocks(environment, messenger, this::view, stamps, config.gossipInterval());
+    }
+
+    private void serveCoordinators(StorageEngine engine, HybridClock stamps, Replica replica) {
         replica.useBound(promiseBound);
         new MapLists(engine, fence).register(messenger);
         new ReplicaService(engine, stamps, environment.scheduler(), replica).register(messenger);
@@ -204,11 +213,6 @@ final class Mesh implements Membership.Listener {
             replica.useLeases(
                     new ReadLeases(config, engine, replica, messenger, environment.clock(), environment.scheduler()));
         }
-        damageRepair = new DamageRepair(repairSeams);
-        handoff = newHandoff(engine, stamps, replica);
-        plannedStop = new PlannedStop(config, environment, engine, membership, givingUp, handoff);
-        antiEntropy = newAntiEntropy(engine, stamps);
-        clocks = new MemberClocks(environment, messenger, this::view, stamps, config.gossipInterval());
     }
 
     private HintedHandoff newHandoff(StorageEngine engine, HybridClock stamps, Replica replica) {

@@ -269,21 +269,7 @@ final class SeedRun {
         changes.start();
         repairs.start();
         Optional.ofNullable(indexes).ifPresent(IndexCallers::start);
-        if (hasErrands()) {
-            Errands errands = new Errands(cluster, settings, avoided, faults.injected(), random.split());
-            violations.addAll(errands.run(load.history()));
-            Errands.CHECKERS.forEach(checker -> add(checker, Judgement.ofRun(List.of())));
-        } else if (scenario.equals(Scenario.STOPS)) {
-            add(
-                    PlannedStops.CHECKER,
-                    Judgement.ofRun(new PlannedStops(cluster, settings, avoided, random.split()).run()));
-        } else if (tieBreaker != null) {
-            tieBreaker.run(this::add);
-        } else if (crew != null) {
-            add(Shifts.CHECKER, Judgement.ofRun(new Shifts(cluster, crew, faults.losses(), random.split()).run()));
-        } else {
-            faults.rage();
-        }
+        runFaults(load, faults);
         load.stop();
         changes.stop();
         repairs.stop();
@@ -314,6 +300,24 @@ final class SeedRun {
             add(Repairs.CHECKER, Judgement.ofRun(repairs.finish(load, keys)));
         }
         return conclude(load, faults, changes, keys);
+    }
+
+    private void runFaults(Callers load, Nemesis faults) {
+        if (hasErrands()) {
+            Errands errands = new Errands(cluster, settings, avoided, faults.injected(), random.split());
+            violations.addAll(errands.run(load.history()));
+            Errands.CHECKERS.forEach(checker -> add(checker, Judgement.ofRun(List.of())));
+        } else if (scenario.equals(Scenario.STOPS)) {
+            add(
+                    PlannedStops.CHECKER,
+                    Judgement.ofRun(new PlannedStops(cluster, settings, avoided, random.split()).run()));
+        } else if (tieBreaker != null) {
+            tieBreaker.run(this::add);
+        } else if (crew != null) {
+            add(Shifts.CHECKER, Judgement.ofRun(new Shifts(cluster, crew, faults.losses(), random.split()).run()));
+        } else {
+            faults.rage();
+        }
     }
 
     private void judgeStableCalls(List<StablePeriods.Period> periods, Callers load, AtomicCallers changes) {
