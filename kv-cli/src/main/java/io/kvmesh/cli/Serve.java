@@ -3,6 +3,7 @@ package io.kvmesh.cli;
 import io.kvmesh.KvStore;
 import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.Setting;
+import io.kvmesh.codec.TextFiles;
 import io.kvmesh.http.Json;
 import java.io.IOException;
 import java.io.StringReader;
@@ -142,8 +143,7 @@ final class Serve implements Callable<Integer> {
         List<Map<String, String>> sources = List.of(ofFile, variables, settings, options);
         boolean isMember = isGiven("bind", sources) || isGiven("seeds", sources);
         if (!isMember && isGiven("cluster", sources)) {
-            throw new Failure(
-                    Failure.USAGE, "a cluster needs --bind or --seeds; without them the store joins no other member");
+            output.note("the cluster's name is ignored: without --bind or --seeds the store joins no other member");
         }
         for (String name : settings.keySet()) {
             if (Setting.named(name).filter(Setting::isSecret).isPresent()) {
@@ -154,11 +154,14 @@ final class Serve implements Callable<Integer> {
         }
         KvConfig.Builder builder = KvConfig.builder()
                 .http(HTTP_PORT_DEFAULT)
-                .cluster(isMember ? CLUSTER_DEFAULT : "")
+                .cluster(CLUSTER_DEFAULT)
                 .properties(ofFile)
                 .environment(variables)
                 .properties(settings)
                 .properties(options);
+        if (!isMember) {
+            builder.cluster("");
+        }
         if (directory != null) {
             builder.directory(directory);
         }
@@ -193,7 +196,7 @@ final class Serve implements Callable<Integer> {
     private static Map<String, String> read(Path file) {
         Properties properties = new Properties();
         try {
-            properties.load(new StringReader(Files.readString(file).replace("\uFEFF", "")));
+            properties.load(new StringReader(TextFiles.decode(Files.readAllBytes(file))));
         } catch (IOException e) {
             throw Kv.unreadable(file, e);
         }

@@ -63,9 +63,8 @@ class ServeTest {
     }
 
     @Test
-    void aClusterWithoutAnyAddressIsRefused() {
-        assertThatThrownBy(() -> config(Map.of(), "data --cluster shop"))
-                .hasMessageContaining("needs --bind or --seeds");
+    void aClusterWithoutAnyAddressStaysStandalone() {
+        assertThat(config(Map.of(), "data --cluster shop").bindHost()).isEmpty();
         assertThat(config(Map.of(), "data --cluster shop --seeds localhost:7800")
                         .cluster())
                 .isEqualTo("shop");

@@ -2,7 +2,7 @@ package io.kvmesh.http;
 
 import io.kvmesh.api.HttpConfig.Token;
 import io.kvmesh.api.HttpRole;
-import io.kvmesh.security.TextFiles;
+import io.kvmesh.codec.TextFiles;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.util.ArrayList;

@@ -3,10 +3,10 @@ package io.kvmesh.node;
 import io.kvmesh.api.InvalidConfigException;
 import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.StoreException;
+import io.kvmesh.codec.TextFiles;
 import io.kvmesh.runtime.FileSystem;
 import java.io.IOException;
 import java.net.BindException;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
@@ -69,9 +69,7 @@ public final class ConfigResolution {
         } catch (IOException e) {
             throw new InvalidConfigException("sharedSecretFile " + path + " cannot be read: " + e);
         }
-        // Editors on Windows begin a file with a byte order mark.
-        List<String> lines = new String(bytes, StandardCharsets.UTF_8)
-                .replace("\uFEFF", "")
+        List<String> lines = TextFiles.decode(bytes)
                 .lines()
                 .map(String::strip)
                 .filter(line -> !line.isEmpty())

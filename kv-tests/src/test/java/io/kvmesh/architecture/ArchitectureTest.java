@@ -52,7 +52,7 @@ class ArchitectureTest {
                             "api"),
                     row("metadata", "ring", "codec", "model", "runtime", "api"),
                     row("metadata.sqlite", "metadata", "ring", "codec", "model", "runtime", "api"),
-                    row("security", "api"),
+                    row("security", "codec", "api"),
                     row("transport", "security", "codec", "model", "runtime", "api"),
                     row("transport.jgroups", "transport", "security", "codec", "model", "runtime", "api"),
                     row("gossip", "transport", "metadata", "ring", "codec", "model", "runtime", "api"),

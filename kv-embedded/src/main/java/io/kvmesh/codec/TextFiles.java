@@ -1,4 +1,4 @@
-package io.kvmesh.security;
+package io.kvmesh.codec;
 
 import java.nio.charset.StandardCharsets;
 
