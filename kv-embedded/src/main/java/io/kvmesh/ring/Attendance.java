@@ -73,9 +73,9 @@ public record Attendance(
         return new Attendance(away, null, sinceMicros, even, goesOnAlone, tieBreaker);
     }
 
-    /** In a successor of the ring all survivors count, and they may differ in what they have. */
+    /** In a successor of the ring all survivors count and may differ, and one of a pair goes on alone. */
     Attendance restarted() {
-        return new Attendance(new TreeMap<>(), null, sinceMicros, false, goesOnAlone, tieBreaker);
+        return new Attendance(new TreeMap<>(), null, sinceMicros, false, true, tieBreaker);
     }
 
     /** After members have joined or left a ring that had so many with keys. */

@@ -267,11 +267,24 @@ class EphemeralStoriesTest {
         pod(1).kill();
         pod(2).kill();
         pass(6);
+        assertThat(admin(0).ring().id()).isEqualTo(ring);
         pods.restart(pod(1));
         pods.restart(pod(2));
         pods.awaitRest();
         assertThat(admin(0).ring().id()).isEqualTo(ring);
         assertThat(admin(0).health().status()).isEqualTo(Health.Status.OK);
+    }
+
+    @Test
+    void aPodDoesNotCountItsOwnPauseAsTheSilenceOfOthers() {
+        start(3);
+        String ring = admin(0).ring().id();
+        pod(0).pause();
+        pass(20);
+        cluster.network().isolate(0);
+        pod(0).resume();
+        pass(6);
+        assertThat(admin(0).ring().id()).isEqualTo(ring);
     }
 
     @Test
@@ -282,7 +295,7 @@ class EphemeralStoriesTest {
         map(0).set("key-0", "second");
         String ring = admin(0).ring().id();
         pods.restart(pod(1));
-        assertThat(timeOf(pods::awaitRest)).isLessThan(Duration.ofSeconds(6));
+        assertThat(timeOf(pods::awaitRest)).isLessThan(Duration.ofSeconds(2));
         assertThat(admin(1).ring().id()).isEqualTo(ring);
         assertThat(map(1).get("key-0")).isEqualTo("second");
     }
@@ -349,6 +362,20 @@ class EphemeralStoriesTest {
         assertThat(List.copyOf(map(1).values())).hasSize(KEYS).containsOnly("second");
     }
 
+    /** The old ring would count m0 for writes that it has dropped, and for a vote that it has overwritten. */
+    @Test
+    void aPodThatHasFoundedASuccessorDoesNotRestoreTheMajorityOfItsOldRing() {
+        start(3);
+        cluster.network().isolate(0);
+        pass(12);
+        String successor = admin(0).ring().id();
+        pod(2).kill();
+        cluster.network().heal();
+        pods.awaitRest();
+        assertThat(admin(1).ring().id()).isEqualTo(successor);
+        expectServiceWithAllKeys(1);
+    }
+
     @ParameterizedTest
     @CsvSource({"2, 1", "3, 2", "5, 2"})
     void withATieBreakerTheSurvivorsGoOnAsWell(int count, int lost) {
@@ -389,7 +416,8 @@ class EphemeralStoriesTest {
 
     @Test
     void aPodThatIsCutOffGoesOnOnlyWhenTheSuccessorsOfTheOthersAreGoneToo() {
-        startWithTieBreaker(3);
+        SimTieBreaker database = startWithTieBreaker(3);
+        database.use(0, SimTieBreaker.Link.DOWN);
         cluster.network().isolate(0);
         for (int old : List.of(1, 2)) {
             create(old + 2);
@@ -398,7 +426,10 @@ class EphemeralStoriesTest {
             pod(old).kill();
             pods.await("the others go on", () -> Pods.inRing(admin(old + 2)).size() == 2);
         }
-        pass(20);
+        // By now the row no longer holds the state that would tell m0 of the newcomers.
+        pass(40);
+        database.heal();
+        pass(15);
         assertThat(admin(0).health().available()).isFalse();
         pod(3).kill();
         pod(4).kill();
