@@ -119,8 +119,8 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * <p><b>A longer network partition or pause can therefore give a lock two holders.</b> Each side goes on by itself,
      * and when they meet again the newer write of each key stands. With a {@link #tieBreaker}, a side without a
      * majority goes on only if no member of the other side reaches the database. But a majority that loses both the
-     * other members and the database for 6 seconds serves beside them until the network partition heals. In a ring of
-     * two that takes a second fault: the member that has gone on loses the database, and the other one reaches it.
+     * other members and the database for 6 seconds serves beside them. It stops about 3 seconds after it reaches the
+     * database again. In a ring of two that takes a second fault: the member that has gone on loses the database.
      *
      * <p>In a ring that also has other members, set the same {@link #gcGrace} on all. Otherwise a member that returns
      * after hours can bring back a removed entry.

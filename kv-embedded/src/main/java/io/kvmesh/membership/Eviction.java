@@ -21,7 +21,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Plans how a ring that has its majority gets rid of ephemeral members that are down. The {@link RingPlanner} proposes
- * the states. Confined to the control lane.
+ * the states. Confined to the control thread.
  *
  * <ol>
  *   <li>The state of the ring lists the ephemeral members, so that members which never met one know that of it.

@@ -151,7 +151,8 @@ final class RowAcceptor {
         handOver = null;
         if (state != null && read != null && isIntact && wanted != null && allows(wanted, read, state)) {
             write(stored, read.handedOver(self(), wanted.lineage()), wanted.won());
-        } else if (state == null || state.standing(self()) == null) {
+        } else if (state == null || (state.standing(self()) == null && (isIntact || wanted == null))) {
+            // A member without a place creates a row only to hand it over, once no member of the ring has written it.
             request = null;
             finish(isIntact ? read : null, HEARTBEAT_NANOS);
         } else if (read != null && isIntact && read.belongsTo(state)) {
@@ -181,6 +182,13 @@ final class RowAcceptor {
                 && (read.isHandedOverBy(self())
                         || isLeftToSurvivors
                         || (state.standing(self()) == null && history.isAbandoned()));
+    }
+
+    /** The members that were seen to write the row lately. */
+    List<NodeId> writers() {
+        return row == null
+                ? List.of()
+                : row.heartbeats().keySet().stream().filter(history::isWriting).toList();
     }
 
     /** Whether the row belongs to this ring, and a member has stopped writing it. */

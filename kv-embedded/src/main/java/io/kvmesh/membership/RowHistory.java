@@ -91,6 +91,11 @@ final class RowHistory {
         return previous != null && changedNanos.getOrDefault(node, watchedSinceNanos) - silentBeforeNanos <= 0;
     }
 
+    /** Whether this member has seen a recent heartbeat arrive. One that it has merely found may be old. */
+    boolean isWriting(NodeId node) {
+        return previous != null && changedNanos.containsKey(node) && !isSilent(node);
+    }
+
     /** Whether no member writes the row any more. */
     boolean isAbandoned() {
         return previous != null && previous.heartbeats().keySet().stream().allMatch(this::isSilent);

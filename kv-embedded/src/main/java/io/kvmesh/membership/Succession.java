@@ -20,7 +20,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Lets the rest of a ring of ephemeral members go on after the loss of its majority. Confined to the control lane.
+ * Lets the rest of a ring of ephemeral members go on after the loss of its majority. Confined to the control thread.
  *
  * <p>The lost members may only be cut off, and may decide further states of the ring. So the survivors decide nothing
  * in that ring. They continue in a <em>successor</em> with a lineage of its own, and no number is ever given to two
@@ -32,6 +32,7 @@ import org.slf4j.LoggerFactory;
  *   <li>The other survivors follow it there, and keep their places and their data.
  *   <li>Newcomers, and members that were taken for lost, move there without a place, hand over what they have, and
  *       join. So a member that restarts on its old directory founds no successor of its own.
+ *   <li>A member that sees the row in use by a ring out of its reach stops serving, and moves there when it can.
  * </ol>
  */
 final class Succession {
@@ -87,6 +88,10 @@ final class Succession {
         if (own == null || !losses.mayGiveUpQuorums() || roster.self().status() == EndpointStatus.LEFT) {
             return false;
         }
+        long rival = tieBreaker.rivalLineage(own);
+        if (rival != 0) {
+            return stepDown(own, rival);
+        }
         List<RingState> others = merging.otherRings();
         RingState followed = others.stream()
                 .filter(other -> isSurvivorOf(other, own))
@@ -110,6 +115,18 @@ final class Succession {
         boolean isOpen =
                 own.seats().keySet().stream().anyMatch(node -> losses.hasDefected(node) && !losses.isLost(node));
         return !isOpen && !hasAskedInThisRound && found(own);
+    }
+
+    /** The end of this ring is not agreed on, so this member gives that state a lineage of its own. */
+    private boolean stepDown(RingState own, long rivalLineage) {
+        RingEpoch last = new RingEpoch(
+                RingState.newLineage(seams.random().nextLong()), own.epoch().number() + 1);
+        boolean hasLeft =
+                store.continueIn(RingState.dissolved(last, own.foundedMicros() + 1, own.replication(), rivalLineage));
+        if (hasLeft) {
+            LOG.warn("Another ring has the tie-breaker's row; calls are refused until this member reaches it");
+        }
+        return hasLeft;
     }
 
     private boolean found(RingState own) {

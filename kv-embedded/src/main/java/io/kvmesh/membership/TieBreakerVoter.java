@@ -1,5 +1,6 @@
 package io.kvmesh.membership;
 
+import io.kvmesh.api.MemberState;
 import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.gossip.EndpointState;
 import io.kvmesh.gossip.Roster;
@@ -91,6 +92,22 @@ final class TieBreakerVoter {
         if (acceptor != null) {
             acceptor.handOver(new RowAcceptor.HandOver(state.epoch(), List.copyOf(lost), lineage, won));
         }
+    }
+
+    /** The lineage of the ring that has taken this ring's row and runs out of this member's reach; 0 if none has. */
+    long rivalLineage(RingState state) {
+        TieBreakerRow row = acceptor == null ? null : acceptor.row();
+        if (acceptor == null
+                || row == null
+                || row.belongsTo(state)
+                || state.attendance().tieBreaker() == null) {
+            return 0;
+        }
+        List<NodeId> writers = acceptor.writers();
+        // A ring that this member reaches is followed, or merged with.
+        boolean isReached = writers.stream()
+                .anyMatch(node -> node.equals(seams.self().node()) || roster.state(node) == MemberState.ALIVE);
+        return writers.isEmpty() || isReached ? 0 : row.decided().lineage();
     }
 
     /** Whether a member may still serve behind a network partition, for all that a required tie-breaker tells. */

@@ -227,7 +227,7 @@ final class HealthCheck {
         ClusterView current = mesh.view();
         RingState ring = current.ringState();
         if (ring != null && ring.phase() == RingState.Phase.DISSOLVED) {
-            problems.add("this member's ring was dissolved into an older one, of which too few members are alive");
+            problems.add("this member's ring was dissolved into another one, of which too few members are alive");
         }
         if (ring != null && ring.isChanging()) {
             problems.add("the ring is changing: " + ring);

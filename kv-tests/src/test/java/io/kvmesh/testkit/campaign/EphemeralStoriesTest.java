@@ -2,9 +2,11 @@ package io.kvmesh.testkit.campaign;
 
 import static io.kvmesh.api.ConsistencyLevel.ALL;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.kvmesh.api.Admin;
 import io.kvmesh.api.Health;
+import io.kvmesh.api.KvException;
 import io.kvmesh.api.KvLock;
 import io.kvmesh.api.KvMap;
 import io.kvmesh.api.RingInfo;
@@ -13,6 +15,7 @@ import io.kvmesh.testkit.SimMember;
 import io.kvmesh.testkit.SimTieBreaker;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.stream.IntStream;
@@ -412,6 +415,37 @@ class EphemeralStoriesTest {
         pass(25);
         assertThat(admin(0).ring().id()).isEqualTo(ring);
         assertThat(Pods.inRing(admin(4))).hasSize(5);
+    }
+
+    @Test
+    void aMajorityThatFindsTheRowWithAnotherRingStopsServingAndKeepsItsWrites() {
+        SimTieBreaker database = startWithTieBreaker(3);
+        List.of(1, 2).forEach(index -> database.use(index, SimTieBreaker.Link.DOWN));
+        cluster.network().isolate(0);
+        pass(15);
+        map(1).set("key-0", "second");
+        database.heal();
+        pass(5);
+        assertThat(ServesAgain.failureOf(cluster, pod(0))).isEmpty();
+        assertThatThrownBy(() -> pod(1).store().counter("c").add(1)).isInstanceOf(KvException.class);
+        assertThat(admin(2).health().available()).isFalse();
+        cluster.network().heal();
+        pods.awaitRest();
+        assertThat(map(0).get("key-0")).isEqualTo("second");
+    }
+
+    @Test
+    void aNewcomerThatOutlivesAllMembersAndTheRowBeginsAgain() {
+        SimTieBreaker database = startWithTieBreaker(3);
+        pod(0).kill();
+        pod(2).kill();
+        create(3);
+        // Without its majority the ring cannot take the newcomer in.
+        pass(3);
+        pod(1).kill();
+        database.restore(Map.of());
+        pods.awaitRest();
+        assertThat(ServesAgain.failureOfAny(cluster)).isEmpty();
     }
 
     @Test
