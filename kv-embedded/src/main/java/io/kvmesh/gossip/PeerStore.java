@@ -19,7 +19,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Saves what this member must remember of others: generations and addresses, never heartbeats, and who departed.
- * Dataless members are not saved. Confined to the control lane. What changes before there is a store, or fails to be
+ * Dataless members are not saved. Confined to the control thread. What changes before there is a store, or fails to be
  * saved, is saved later.
  */
 final class PeerStore {

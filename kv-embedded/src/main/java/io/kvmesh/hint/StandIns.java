@@ -14,7 +14,7 @@ import org.jspecify.annotations.Nullable;
  * <p>They are those next on the ring behind the replicas that are alive, and at last this member, if it is neither a
  * replica nor dataless. Each stands in for one replica only, since a level promises that so many disks have the write;
  * but where one is enough, at {@link ConsistencyLevel#ANY}, it may keep it for several. Where a level is about data
- * centres, a replica's stand-in is in the same one.
+ * centres, a replica's fallback is in the same one.
  */
 public final class StandIns {
     /** For writes for which only replicas count. */

@@ -46,7 +46,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Finds the other members, tells them of this one, and watches who is alive. Safe for any thread: everything that
- * changes happens on the control lane, and {@link #view()} reads the latest immutable view.
+ * changes happens on the control thread, and {@link #view()} reads the latest immutable view.
  *
  * <p>Who is in the ring is agreed on by its members, one state of the ring after the other, see {@link RingAgreement}.
  * A member keeps its place when it is dead, until it is taken out.
@@ -67,7 +67,7 @@ public final class Membership implements PeerSessions.Listener {
     private volatile List<Seeds.Origin> seedSources = List.of();
     private volatile Runnable afterView = () -> {};
 
-    // Only on the control lane:
+    // Only on the control thread:
     private final List<Runnable> beforeStart = new ArrayList<>();
     private @Nullable ControlLoop loop;
     private @Nullable Farewell farewell;
@@ -119,7 +119,7 @@ public final class Membership implements PeerSessions.Listener {
      * @param place where this member is, and what it wants of the ring
      * @param seeds where other members may be found; this member's own address among them does no harm
      * @param store what an earlier run knew of members and ring, and where both are saved; null if nothing is. It stays
-     *     the caller's to close, after this membership; nobody else uses it meanwhile but on the control lane
+     *     the caller's to close, after this membership; nobody else uses it meanwhile but on the control thread
      * @throws NodeStoreException if the store cannot be read
      */
     public void start(PeerAddress ownAddress, Place place, List<PeerAddress> seeds, @Nullable NodeStore store) {
@@ -189,7 +189,7 @@ public final class Membership implements PeerSessions.Listener {
     /**
      * Goes on without the other members. Any thread.
      *
-     * @param then told on the control lane why not, or null when the view says so
+     * @param then told on the control thread why not, or null when the view says so
      */
     public void goOnAlone(Consumer<@Nullable StoreException> then) {
         onLane(() -> whenStarted(running -> {
@@ -236,7 +236,7 @@ public final class Membership implements PeerSessions.Listener {
         return malformedMessages.get();
     }
 
-    /** Called on the control lane. */
+    /** Called on the control thread. */
     @Override
     public void onSession(PeerId peer, PeerAddress address) {
         Farewell last = farewell;
@@ -246,7 +246,7 @@ public final class Membership implements PeerSessions.Listener {
         whenStarted(running -> running.onSession(peer, address));
     }
 
-    /** Called on the control lane. */
+    /** Called on the control thread. */
     @Override
     public void onFound(PeerAddress asked, NodeId node) {
         whenStarted(running -> {
@@ -255,7 +255,7 @@ public final class Membership implements PeerSessions.Listener {
         });
     }
 
-    /** Called on the control lane. */
+    /** Called on the control thread. */
     @Override
     public void onCrashEvidence(PeerId peer) {
         whenStarted(running -> running.onCrashEvidence(peer));
@@ -276,7 +276,7 @@ public final class Membership implements PeerSessions.Listener {
         return expectedMembers;
     }
 
-    /** Called on the control lane. */
+    /** Called on the control thread. */
     @Override
     public void onRejected(PeerAddress address, String reason) {
         seams.listener().onRejected(address, reason);
@@ -286,7 +286,7 @@ public final class Membership implements PeerSessions.Listener {
      * Stops gossip and says goodbye to all living members, so that they need not find out by silence. Any thread; only
      * the first call has an effect.
      *
-     * @param then run on the control lane when the living members have heard it, or after half a second; the messenger
+     * @param then run on the control thread once the living members have heard it, or after 0.5 s; the messenger
      *     is to be closed there and not before
      */
     public void close(Runnable then) {
@@ -369,7 +369,7 @@ public final class Membership implements PeerSessions.Listener {
     /** The members that this one has still to brief under one state of the ring: see {@link RollCall}. */
     public record Owed(RingEpoch epoch, Solitude solitude, List<NodeId> members) {}
 
-    /** Learns what the node must know. Called on the control lane; must not block. */
+    /** Learns what the node must know. Called on the control thread; must not block. */
     public interface Listener {
         /**
          * The next state of the ring gives partitions to this member. From here on until that is known nothing is to be
@@ -453,7 +453,7 @@ public final class Membership implements PeerSessions.Listener {
 
     /**
      * A node store that tells the node when it begins to fail and when it saves again, once each: what could not be
-     * saved is tried again in every round. Confined to the control lane.
+     * saved is tried again in every round. Confined to the control thread.
      */
     private static final class WatchedNodeStore implements NodeStore {
         private final NodeStore store;

@@ -25,7 +25,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 
 /**
- * Brings another replica what this member has of some partitions from a stamp on. Used by one job; the static method
+ * Brings another replica this member's cells of some partitions from a timestamp on. Used by one job; the static method
  * is the other member's part.
  *
  * <ol>
