@@ -25,6 +25,7 @@ final class AcceptRound {
     private final Quorum quorum;
     private final Request.Accept request;
     private final WriteEffects out;
+    private final RingRefusalTimer ringRefusal = new RingRefusalTimer();
 
     /** The replicas on which a newer cell counts as an acknowledgement: step 5. */
     private long supersedable;
@@ -211,7 +212,7 @@ final class AcceptRound {
         supersedable = isBlind() && !isChosen() ? 0 : supersedable;
     }
 
-    /** Returns whether the round has waited long enough for a quorum since a replica rejected it. */
+    /** Returns whether the round has waited long enough for a quorum since a replica rejected or refused it. */
     boolean onTick(long nowNanos) {
         if (nowNanos - round.hurryNanos() >= 0 && status() == Status.WAITING) {
             if (quorum.isReachedBy(deferred)) {
@@ -223,7 +224,8 @@ final class AcceptRound {
         if (rejectedNanos == NO_TIME && isRejected()) {
             rejectedNanos = nowNanos;
         }
-        return rejectedNanos != NO_TIME && nowNanos - rejectedNanos >= Machine.REJECTED_WAIT_NANOS;
+        return ringRefusal.onTick(failure, nowNanos)
+                || (rejectedNanos != NO_TIME && nowNanos - rejectedNanos >= Machine.REJECTED_WAIT_NANOS);
     }
 
     private boolean needsFallbacks() {

@@ -20,6 +20,7 @@ final class PrepareRound {
     private final Quorum quorum;
     private final Machine.Effects out;
     private final Reply.@Nullable Promise[] promises;
+    private final RingRefusalTimer ringRefusal = new RingRefusalTimer();
     private long asked;
     private long pending;
     private long deferred;
@@ -92,7 +93,7 @@ final class PrepareRound {
         }
     }
 
-    /** Returns whether the round has waited long enough for a quorum since a replica rejected it. */
+    /** Returns whether the round has waited long enough for a quorum since a replica rejected or refused it. */
     boolean onTick(long nowNanos) {
         long unasked = quorum.live() & quorum.voters() & ~asked;
         if (unasked != 0 && nowNanos - round.hurryNanos() >= 0) {
@@ -102,7 +103,8 @@ final class PrepareRound {
         if (rejected && rejectedNanos == NO_TIME) {
             rejectedNanos = nowNanos;
         }
-        return rejected && nowNanos - rejectedNanos >= Machine.REJECTED_WAIT_NANOS;
+        return ringRefusal.onTick(failure, nowNanos)
+                || (rejected && nowNanos - rejectedNanos >= Machine.REJECTED_WAIT_NANOS);
     }
 
     boolean isPromised() {

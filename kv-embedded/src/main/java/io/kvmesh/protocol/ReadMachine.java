@@ -56,6 +56,7 @@ public final class ReadMachine implements Machine {
     private @Nullable Cell newest;
     private @Nullable AppliedTable table;
     private Retry failure = Retry.FAILURES;
+    private RingRefusalTimer ringRefusal = new RingRefusalTimer();
     private boolean hurried;
     private long asked;
     private long reading;
@@ -79,6 +80,7 @@ public final class ReadMachine implements Machine {
         newest = null;
         table = null;
         failure = Retry.FAILURES;
+        ringRefusal = new RingRefusalTimer();
         hurried = false;
         asked = reading = answered = writtenBack = writing = rejected = 0;
         long first = quorum.complement(0, 0, next.order());
@@ -128,6 +130,10 @@ public final class ReadMachine implements Machine {
 
     @Override
     public void onTick(long nowNanos) {
+        if ((state == State.READING || state == State.WRITING_BACK) && ringRefusal.onTick(failure, nowNanos)) {
+            state = State.AWAITING_ROUND;
+            out.nextRound(failure, Version.NONE);
+        }
         if (state == State.DONE || state == State.AWAITING_ROUND || hurried || nowNanos - round().hurryNanos() < 0) {
             return;
         }

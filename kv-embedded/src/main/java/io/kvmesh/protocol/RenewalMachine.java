@@ -32,6 +32,7 @@ public final class RenewalMachine implements Machine {
     private int exchange = -1;
     private @Nullable Round round;
     private Retry failure = Retry.FAILURES;
+    private RingRefusalTimer ringRefusal = new RingRefusalTimer();
     private boolean hasHints;
     private long open;
     private long answered;
@@ -48,6 +49,7 @@ public final class RenewalMachine implements Machine {
         exchange++;
         state = State.ACCEPTING;
         failure = Retry.FAILURES;
+        ringRefusal = new RingRefusalTimer();
         hasHints = false;
         open = next.quorum().live();
         answered = accepted = 0;
@@ -92,6 +94,9 @@ public final class RenewalMachine implements Machine {
                 && nowNanos - round().hurryNanos() >= 0
                 && round().quorum().isReachedBy(answered)) {
             complete();
+        } else if (state == State.ACCEPTING && ringRefusal.onTick(failure, nowNanos)) {
+            state = State.AWAITING_ROUND;
+            out.nextRound(failure, Version.NONE);
         }
     }
 

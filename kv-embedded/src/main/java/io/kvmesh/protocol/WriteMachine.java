@@ -107,7 +107,7 @@ public final class WriteMachine implements Machine {
         }
     }
 
-    /** @param overdue whether a replica rejected the cell a while ago, and others are still silent */
+    /** @param overdue whether a replica rejected or refused the cell a while ago, and others are still silent */
     private void decide(boolean overdue) {
         AcceptRound attempt = last();
         Quorum present = Objects.requireNonNull(quorum);

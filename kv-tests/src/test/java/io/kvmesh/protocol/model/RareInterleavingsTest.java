@@ -11,6 +11,8 @@ import io.kvmesh.model.Version;
 import io.kvmesh.protocol.Acceptor;
 import io.kvmesh.protocol.Reply;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
 
 /** Stories that need so many coincidences that random runs seldom find them. Each breaks if one rule is left out. */
 class RareInterleavingsTest {
@@ -51,6 +53,30 @@ class RareInterleavingsTest {
         story.finish(set, "ABC");
 
         story.call('E', GET, "AB");
+        story.check();
+    }
+
+    @ParameterizedTest
+    @EnumSource(names = {"GET", "SET", "APPEND"})
+    void aFirstRoundThatIsRefusedForItsRingDoesNotWaitForASilentReplica(Call.Kind kind) {
+        refuseBesideASilentReplica(story.begin('D', kind, "BC"));
+    }
+
+    @Test
+    void aProposalThatIsRefusedForItsRingTakesEffectOnceBesideASilentReplica() {
+        Call append = story.begin('D', APPEND, "AB");
+        story.deliver('D', "AB");
+        refuseBesideASilentReplica(append);
+    }
+
+    /** C serves its request and never replies. */
+    private void refuseBesideASilentReplica(Call call) {
+        story.hold('D', 'C').serve();
+        story.hold('D', 'B').answer(Reply.Failure.RING_BEHIND);
+        story.finish(call, "AB");
+
+        assertThat(call.outcome).isEqualTo(Call.Outcome.RETURNED);
+        story.call('E', GET, "BC");
         story.check();
     }
 

@@ -182,12 +182,14 @@ class EphemeralStoriesTest {
     @Test
     void aNewcomerThatComesBeforeTheDeathIsKnownStillReplacesTheDeadPod() {
         start(3);
+        List.of(pod(0), pod(1)).forEach(load::runIn);
         Duration took = timeOf(() -> {
             pod(2).losePower();
             create(3);
             pods.awaitRest();
         });
         assertThat(took).isLessThan(PROMISED);
+        assertThat(load.failures()).isEmpty();
         expectServiceWithAllKeys(3);
     }
 
