@@ -303,6 +303,11 @@ public final class KvConfig {
         return ephemeral() && !values.has(Settings.GC_GRACE) ? EPHEMERAL_GC_GRACE : values.get(Settings.GC_GRACE);
     }
 
+    /** How long tombstones are kept while the ring has a member that is not {@link #ephemeral}. */
+    public Duration gcGraceInMixedRing() {
+        return values.get(Settings.GC_GRACE);
+    }
+
     /** How long hints are kept for a member that is away; zero for not at all. */
     public Duration hintWindow() {
         return ephemeral() && !values.has(Settings.HINT_WINDOW)

@@ -122,11 +122,8 @@ public abstract class KvSettings<B extends KvSettings<B>> {
      * other members and the database for 6 seconds serves beside them. It stops about 3 seconds after it reaches the
      * database again. In a ring of two that takes a second fault: the member that has gone on loses the database.
      *
-     * <p>In a ring that also has other members, set the same {@link #gcGrace} on all. Otherwise a member that returns
-     * after hours can bring back a removed entry.
-     *
-     * <p>Without {@link #directory} the member is {@link #temporary}. {@link #gcGrace} defaults to one hour, and
-     * {@link #hintWindow} to ten minutes.
+     * <p>Without {@link #directory} the member is {@link #temporary}. {@link #hintWindow} defaults to ten minutes.
+     * {@link #gcGrace} defaults to one hour while all members of the ring are ephemeral, and to 10 days otherwise.
      */
     public B ephemeral() {
         return set(Settings.EPHEMERAL, true);

@@ -199,7 +199,7 @@ final class Settings {
             TextForm.DURATION,
             ofDays(10),
             between(ofSeconds(1), ofDays(3_650)),
-            "How long tombstones are kept at least. An ephemeral member defaults to one hour.");
+            "How long tombstones are kept at least. A ring of only ephemeral members defaults to one hour.");
     static final Setting<Duration> HINT_WINDOW = row(
             "hint-window",
             TextForm.DURATION,

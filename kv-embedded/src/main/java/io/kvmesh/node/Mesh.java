@@ -239,8 +239,9 @@ final class Mesh implements Membership.Listener {
         new MerkleService(repairSeams, repairHistory, directoryHistory).register();
         ForgettableDeletions forgettable = new ForgettableDeletions(repairHistory, this::view, this::isNothingLeft);
         // Where nobody else has, or will ever be asked for, what is deleted here, there is nothing to repair.
-        engine.repairedUntil((map, first, last) ->
-                hasOneCopyOfAll(view()) ? Long.MAX_VALUE : forgettable.repairedUntilMicros(map, first, last));
+        engine.repairedUntil((map, first, last) -> Math.min(
+                hasOneCopyOfAll(view()) ? Long.MAX_VALUE : forgettable.repairedUntilMicros(map, first, last),
+                mixedRingLimitMicros(view(), stamps)));
         engine.pastForAll(() -> pastForAllMicros(view(), stamps));
         engine.siblings()
                 .limitPruning(
@@ -248,6 +249,15 @@ final class Mesh implements Membership.Listener {
                         partition -> view().hasWhole(partition));
         return new AntiEntropy(
                 repairSeams, repairHistory, config.repairInterval().toNanos() / 1_000);
+    }
+
+    /** The hints and old copies of a member that keeps its directory outlive the short gc grace of ephemeral ones. */
+    private long mixedRingLimitMicros(ClusterView current, HybridClock stamps) {
+        RingState ring = current.ringState();
+        if (!config.ephemeral() || (ring != null && ring.isEphemeral())) {
+            return Long.MAX_VALUE;
+        }
+        return pastForAllMicros(current, stamps) - config.gcGraceInMixedRing().toNanos() / 1_000;
     }
 
     /** By the clocks of most members, and later than any that they accept. The epoch while these are not known. */

@@ -283,6 +283,9 @@ class KvConfigTest {
         KvConfig config = KvConfig.builder().ephemeral().build();
         assertThat(config.temporary()).isTrue();
         assertThat(config.gcGrace()).isEqualTo(Duration.ofHours(1));
+        assertThat(config.gcGraceInMixedRing()).isEqualTo(Duration.ofDays(10));
+        assertThat(mesh().ephemeral().gcGrace(Duration.ofHours(2)).build().gcGraceInMixedRing())
+                .isEqualTo(Duration.ofHours(2));
         assertThat(config.hintWindow()).isEqualTo(Duration.ofMinutes(10));
         KvConfig chosen = mesh().gcGrace(Duration.ofDays(10)).ephemeral().build();
         assertThat(chosen.temporary()).isFalse();
