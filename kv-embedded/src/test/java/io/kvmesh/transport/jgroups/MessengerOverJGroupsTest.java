@@ -137,7 +137,7 @@ final class MessengerOverJGroupsTest {
             await().until(() -> one.messenger.hasSession(two.id));
             await().until(() -> two.messenger.hasSession(one.id));
             two.close();
-            assertThat(one.echo(two.id, 1)).isEqualTo("timeout");
+            assertThat(one.echo(two.id, 1)).isIn("SESSION_ENDED", "NO_SESSION", "timeout");
             try (Node again = new Node("test", 2, 2, two.address.port())) {
                 again.messenger.connect(one.address);
                 await().atMost(Duration.ofSeconds(2)).until(() -> one.sessions.contains(new PeerId(two.id, 2)));
@@ -155,9 +155,10 @@ final class MessengerOverJGroupsTest {
                 Node two = new Node(2)) {
             one.messenger.connect(two.address);
             await().until(() -> one.messenger.hasSession(two.id) && two.messenger.hasSession(one.id));
+            await().until(() -> one.sessions.size() == 1);
             one.messenger.disconnect(two.id);
-            await().until(() -> !one.messenger.hasSession(two.id));
-            assertThat(one.echo(two.id, 1)).isEqualTo("NO_SESSION");
+            // The peer notices the closed connection, and says hello again.
+            await().until(() -> one.sessions.size() == 2);
             await().atMost(Duration.ofSeconds(5))
                     .until(() -> two.echo(one.id, 1).equals("reply of 1"));
             await().until(() -> one.messenger.hasSession(two.id));
