@@ -29,10 +29,11 @@ class SimSchedulerTest {
     @ParameterizedTest
     @EnumSource(Lane.class)
     void aLaneStartsTasksInTheirOrderUnlessItHasSeveralThreads(Lane lane) {
-        IntStream.range(0, 100).forEach(i -> scheduler.offer(lane, () -> ran.add(String.format("%03d", i))));
+        int tasks = Math.min(100, lane.tasksMax());
+        IntStream.range(0, tasks).forEach(i -> scheduler.offer(lane, () -> ran.add(String.format("%03d", i))));
         assertThat(ran).as("nothing runs inside offer").isEmpty();
         cluster.runFor(SECOND);
-        assertThat(ran).hasSize(100);
+        assertThat(ran).hasSize(tasks);
         assertThat(ran.equals(ran.stream().sorted().toList())).isEqualTo(lane.threads() == 1);
     }
 
