@@ -294,7 +294,8 @@ final class Handshake {
 
     /**
      * A member that was started again at another address looks the same as a copy of its directory that was started
-     * beside it. So the run that is known is asked for a sign of life, and gives way if there is none.
+     * beside it. So the run that is known is asked for a sign of life, and gives way if there is none. That holds
+     * also while its session is not agreed yet: the copy's answer may overtake that of the run that said hello first.
      */
     private Succession succession(@Nullable PeerSession known, Greeting greeting) {
         PeerId later = greeting.hello().peer();
@@ -307,7 +308,7 @@ final class Handshake {
             return mayAnswer ? Succession.UNKNOWN : Succession.GRANTED;
         }
         if (known == null
-                || !known.isAgreed()
+                || known.link() == Link.GONE
                 || known.peer.generation() >= later.generation()
                 || known.address().equals(greeting.address())) {
             return Succession.GRANTED;

@@ -161,6 +161,22 @@ final class HandshakeTest {
         assertThat(copy.sessions).isEmpty();
     }
 
+    @Test
+    void aCopyDoesNotOvertakeAGenerationWhoseSessionIsNotAgreedYet() {
+        Member one = mesh.member(1);
+        Member two = mesh.member(2);
+        Member copy = mesh.member(new Hello("test", 64, new PeerId(two.node, 2)), 7099);
+        net.lose(frame -> MemoryNet.isVerb(frame, Verb.HELLO_ACK));
+        two.messenger.connect(one.address());
+        mesh.settle();
+        copy.messenger.connect(one.address());
+        mesh.settle();
+        net.lose(frame -> false);
+        mesh.advance(30_000);
+        assertThat(one.sessions).containsExactly("2/1");
+        assertThat(copy.sessions).isEmpty();
+    }
+
     /** As a container that gets another address each time; nobody has noticed yet that the earlier process is gone. */
     @Test
     void aMemberThatWasStartedAgainElsewhereIsAcceptedWhenTheKnownOneIsSilentForASecond() {
