@@ -161,9 +161,25 @@ class RollingUpgradeTest {
                 arguments.add(Files.copy(file, source).toString());
             }
         }
+        fixRaceOfPrevious();
         assertThat(ToolProvider.getSystemJavaCompiler().run(null, null, null, arguments.toArray(String[]::new)))
                 .isZero();
         return classes;
+    }
+
+    /**
+     * A coordinator of the previous release judges a rejected write while another thread adds replies. In rare cases it
+     * then repeats a write that took effect, also without any newer member. The patch makes it copy the replies first,
+     * and changes no message. So a violation in this test is one that mixing the releases has caused.
+     */
+    private void fixRaceOfPrevious() throws Exception {
+        Path patch = Path.of("src/test/resources/previous-release.patch").toAbsolutePath();
+        ProcessBuilder git = new ProcessBuilder("git", "apply", patch.toString())
+                .directory(directory.toFile())
+                .inheritIO();
+        // Inside a repository git would skip all files of the patch.
+        git.environment().put("GIT_CEILING_DIRECTORIES", directory.getParent().toString());
+        assertThat(git.start().waitFor()).isZero();
     }
 
     private void start(int member, String classPath, boolean isPresent) throws IOException {
