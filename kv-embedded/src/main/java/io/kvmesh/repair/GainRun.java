@@ -37,7 +37,7 @@ import org.slf4j.LoggerFactory;
  *       the same sources are fetched together, the more the smaller they are. When a source is not there, wait, or take
  *       others.
  *   <li>Sync now and then, and remember what was fetched: after a restart only the rest is, see {@link GainProgress}.
- *   <li>Write it all to tables, so that it survives a loss of power.
+ *   <li>Sync once more, and report the end.
  * </ol>
  */
 final class GainRun {
@@ -136,7 +136,7 @@ final class GainRun {
     boolean run() {
         List<MapDescriptor> all = maps;
         if (all == null) {
-            LOG.info("{} partitions are fetched, for state {} of the ring", wanted.cardinality(), epoch);
+            LOG.info("Fetching {} partitions for state {}", wanted.cardinality(), epoch);
             all = learnMaps();
         }
         while (!isOver() && hasMore(all)) {
@@ -154,9 +154,10 @@ final class GainRun {
         if (isOver()) {
             return false;
         }
-        seams.engine().flush();
+        // Reads switch to this replica on its word, so all cells must survive a loss of power.
+        seams.engine().sync();
         progress.save();
-        LOG.info("{} partitions with {} cells are fetched", wanted.cardinality(), cells);
+        LOG.info("Fetched {} partitions with {} cells", wanted.cardinality(), cells);
         return true;
     }
 

@@ -81,7 +81,15 @@ final class Question implements PeerCall.Asker {
             Consumer<ByteWriter> payload,
             Reading<T> reading) {
         Question question = new Question(seams, peer, ANSWER_NANOS, () -> true);
-        question.await(verb, payloadBytes, payload);
+        question.await(verb, payloadBytes, payload, () -> {});
+        return question.read(reading);
+    }
+
+    /** As {@link #ask}, and runs other work between sending the request and waiting for the reply. */
+    static <T> T askWhile(
+            RepairSeams seams, NodeId peer, Verb verb, ByteWriter payload, Runnable meanwhile, Reading<T> reading) {
+        Question question = new Question(seams, peer, ANSWER_NANOS, () -> true);
+        question.await(verb, payload, meanwhile);
         return question.read(reading);
     }
 
@@ -102,7 +110,7 @@ final class Question implements PeerCall.Asker {
         while (true) {
             Question question = new Question(seams, peer, answerNanos, patience.lasts());
             answerNanos = Math.min(2 * answerNanos, ANSWER_NANOS);
-            question.await(Verb.MERKLE, payload.length(), to -> to.putBytes(payload.array(), 0, payload.length()));
+            question.await(Verb.MERKLE, payload, () -> {});
             if (seams.clock().monotonicNanos() - endNanos >= 0
                     || !patience.lasts().getAsBoolean()
                     || !question.isToBeRepeated(patience)) {
@@ -132,10 +140,15 @@ final class Question implements PeerCall.Asker {
         return refusal == Refusal.FAILED && seams.clock().monotonicNanos() >= deadlineNanos;
     }
 
-    private void await(Verb verb, int payloadBytes, Consumer<ByteWriter> payload) {
+    private void await(Verb verb, ByteWriter payload, Runnable meanwhile) {
+        await(verb, payload.length(), to -> to.putBytes(payload.array(), 0, payload.length()), meanwhile);
+    }
+
+    private void await(Verb verb, int payloadBytes, Consumer<ByteWriter> payload, Runnable meanwhile) {
         PeerCall call = new PeerCall(seams.messenger(), deadlineNanos, this);
         call.ask(List.of(peer), verb, payloadBytes, payload);
         try {
+            meanwhile.run();
             seams.jobs().await(over);
         } finally {
             call.end();

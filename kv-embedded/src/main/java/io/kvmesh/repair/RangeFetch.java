@@ -1,8 +1,8 @@
 package io.kvmesh.repair;
 
 import io.kvmesh.codec.ByteReader;
+import io.kvmesh.codec.ByteWriter;
 import io.kvmesh.codec.MalformedBytesException;
-import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.KeySpan;
 import io.kvmesh.model.MapDescriptor;
@@ -10,23 +10,32 @@ import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.repair.RepairPlan.Leg;
 import io.kvmesh.replica.PageMessages;
+import io.kvmesh.replica.PageMessages.Content;
 import io.kvmesh.replica.PageMessages.KeyedCell;
 import io.kvmesh.replica.PageMessages.Page;
 import io.kvmesh.replica.ReplicaMessages.ReplyStatus;
-import io.kvmesh.storage.CellCursor;
 import io.kvmesh.transport.Verb;
 import java.util.BitSet;
-import java.util.HashSet;
 import java.util.List;
-import java.util.Set;
-import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Takes over from other members what they have of some keys, leg by leg and page by page. Used by one thread.
+ * Copies some keys from other members, source by source and page by page. Used by one thread.
+ *
+ * <p>A fetch of {@linkplain #only whole partitions} has two shortcuts:
+ *
+ * <ul>
+ *   <li>It requests the next page before it stores the last one, so that both members work at the same time.
+ *   <li>Each source after the first one sends only keys and versions, and then the cells where those differ.
+ * </ul>
  */
 final class RangeFetch {
     private static final double NANOS_PER_SECOND = 1e9;
+
+    /** Pages follow each other without a pause for at most this part of a second's bytes. */
+    private static final int BURSTS_PER_SECOND = 32;
+
+    private static final int BURST_PAGES_MAX = 16;
 
     private final RepairSeams seams;
     private final RingEpoch epoch;
@@ -44,6 +53,9 @@ final class RangeFetch {
 
     private long cells;
     private long bytes;
+
+    /** Whether callers have used the engine during a request of the present step. */
+    private boolean metCallers;
 
     /**
      * @param epoch the state of the ring by which the sources were chosen
@@ -103,9 +115,9 @@ final class RangeFetch {
     }
 
     /**
-     * Takes over the next page.
+     * Copies the next page, or a few.
      *
-     * @throws io.kvmesh.api.KvException if it does not come, or cannot be stored; the next call tries it again
+     * @throws io.kvmesh.api.KvException if a page does not come, or cannot be stored; the next call tries it again
      */
     void fetchPage() {
         Leg asked = legs.get(leg);
@@ -113,86 +125,130 @@ final class RangeFetch {
         KeySpan span =
                 from == null ? asked.span() : new KeySpan(from, asked.span().to());
         long askedNanos = seams.clock().monotonicNanos();
-        long activity = seams.engine().activity();
-        Page page = ask(asked.source(), span);
-        // Before the page is stored, which is activity itself.
-        boolean isBusy = givingWay && seams.engine().activity() != activity;
-        PageMessages.partsOf(span, partitions).forEach(part -> seams.replica().inherit(part, page.horizonMicros()));
-        LocalWrites.write(seams, map.id(), settling ? settleDifferences(span, page) : page.cells());
-        long pageBytes = bytesOf(page.cells());
-        cells += page.cells().size();
-        bytes += pageBytes;
-        if (page.more()) {
-            next = KeySpan.after(page.cells().get(page.cells().size() - 1).key());
+        long bytesBefore = bytes;
+        metCallers = false;
+        // Cells with siblings can differ under one version.
+        if (settling && leg > 0 && partitions != null && !map.hasSiblings()) {
+            fetchDifferences(asked.source(), span);
         } else {
-            next = null;
-            leg++;
+            fetchBurst(asked.source(), span);
         }
-        // What it took to fetch and store the page is part of the time that it has to take.
-        long dueNanos = (long) (pageBytes * (NANOS_PER_SECOND / bytesPerSecondMax));
-        if (isBusy) {
+        // What it took to fetch and store the pages is part of the time that they have to take.
+        long dueNanos = (long) ((bytes - bytesBefore) * (NANOS_PER_SECOND / bytesPerSecondMax));
+        if (givingWay && metCallers) {
             seams.giveWay(seams.clock().monotonicNanos() - askedNanos);
         }
         seams.jobs().pause(askedNanos + dueNanos - seams.clock().monotonicNanos());
     }
 
-    private Page ask(NodeId source, KeySpan span) {
+    private void fetchBurst(NodeId source, KeySpan rest) {
+        long pagesMax = partitions == null || givingWay
+                ? 1
+                : Math.min(BURST_PAGES_MAX, bytesPerSecondMax / BURSTS_PER_SECOND / PageMessages.PAGE_BYTES_MAX);
+        KeySpan span = rest;
+        Page page = ask(source, span, Content.CELLS, () -> {});
+        for (int pages = 1; pages < pagesMax && page.more(); pages++) {
+            KeySpan spanBefore = span;
+            Page before = page;
+            span = new KeySpan(KeySpan.after(lastKey(before)), rest.to());
+            page = ask(source, span, Content.CELLS, () -> {
+                store(spanBefore, before);
+                advance(before);
+            });
+        }
+        store(span, page);
+        advance(page);
+    }
+
+    private void fetchDifferences(NodeId source, KeySpan span) {
+        Page versions = ask(source, span, Content.VERSIONS, () -> {});
+        inheritPromises(span, versions);
+        bytes += bytesOf(versions.cells());
+        KeySpan fetched = null;
+        for (Key key : differences(span, versions).keys()) {
+            if (fetched == null || !fetched.contains(key)) {
+                KeySpan rest = new KeySpan(key, span.to());
+                Page page = ask(source, rest, Content.CELLS, () -> {});
+                store(rest, page);
+                fetched = covered(rest, page);
+            }
+        }
+        advance(versions);
+    }
+
+    /** @param meanwhile runs while the source prepares its reply */
+    private Page ask(NodeId source, KeySpan span, Content content, Runnable meanwhile) {
         BitSet only = partitions;
-        return Question.ask(
-                seams,
-                source,
-                Verb.REPLICA_PAGE,
-                only == null ? PageMessages.requestBytes(span, sinceMicros) : PageMessages.requestBytesOf(span, only),
-                request -> {
-                    if (only == null) {
-                        PageMessages.putRequest(
-                                request, epoch, map, span, PageMessages.PAGE_BYTES_MAX, despiteLosses, sinceMicros);
-                    } else {
-                        PageMessages.putRequestOf(request, epoch, map, span, only);
-                    }
-                },
-                (status, answer) -> read(status, answer, span));
+        ByteWriter request;
+        if (only == null) {
+            request = new ByteWriter(PageMessages.requestBytes(span, sinceMicros));
+            PageMessages.putRequest(request, epoch, map, span, PageMessages.PAGE_BYTES_MAX, despiteLosses, sinceMicros);
+        } else {
+            request = new ByteWriter(PageMessages.requestBytesOf(span, only));
+            PageMessages.putRequestOf(request, epoch, map, span, only, content);
+        }
+        long activity = seams.engine().activity();
+        Page page = Question.askWhile(
+                seams, source, Verb.REPLICA_PAGE, request, meanwhile, (status, answer) -> read(status, answer, span));
+        // Before the page is stored, which is activity itself.
+        metCallers |= seams.engine().activity() != activity;
+        return page;
+    }
+
+    private void store(KeySpan span, Page page) {
+        inheritPromises(span, page);
+        LocalWrites.write(seams, map.id(), settling ? repairDifferences(span, page) : page.cells());
+        cells += page.cells().size();
+        bytes += bytesOf(page.cells());
+    }
+
+    private void inheritPromises(KeySpan span, Page page) {
+        PageMessages.partsOf(span, partitions).forEach(part -> seams.replica().inherit(part, page.horizonMicros()));
     }
 
     /**
-     * Settles each key in which a page differs from what is stored here, if the newer cell was computed. A newer cell
-     * of the first source is merely copied. What is stored here then is left from an earlier time as a replica.
+     * Runs a Paxos repair for each key in which a page differs from what is stored here, if the newer cell is a
+     * proposal. A newer cell of the first source is merely copied. What is stored here then is left from an earlier
+     * time as a replica.
      *
-     * @return the cells of the page whose versions are not stored here
+     * @return the cells of the page that are not stored here
      */
-    private List<KeyedCell> settleDifferences(KeySpan span, Page page) {
-        TreeMap<Key, Cell> newer = new TreeMap<>();
-        page.cells().forEach(each -> newer.put(each.key(), each.cell()));
-        Set<Key> newerHere = new HashSet<>();
-        Set<Key> equal = new HashSet<>();
-        KeySpan covered = page.more() ? KeySpan.closed(span.from(), newer.lastKey()) : span;
-        for (KeySpan part : PageMessages.partsOf(covered, partitions)) {
-            try (CellCursor here =
-                    seams.engine().scanDespiteLosses(map.id(), part.from(), part.to(), PageMessages.ALWAYS)) {
-                while (here.next()) {
-                    Key key = here.key();
-                    Cell theirs = newer.get(key);
-                    int order = theirs == null ? 1 : here.version().compareTo(theirs.version());
-                    if (order > 0 && !here.version().isPlain()) {
-                        newer.put(key, here.cell());
-                        newerHere.add(key);
-                    } else if (order >= 0) {
-                        newer.remove(key);
-                    }
-                    if (order == 0 && !map.hasSiblings()) {
-                        equal.add(key);
-                    }
-                }
-            }
+    private List<KeyedCell> repairDifferences(KeySpan span, Page page) {
+        if (map.hasSiblings()) {
+            return page.cells();
         }
+        PageDifferences differences = differences(span, page);
         seams.settle(
                 map.id(),
-                newer.entrySet().stream()
-                        .filter(each -> !each.getValue().version().isPlain())
-                        .filter(each -> leg > 0 || newerHere.contains(each.getKey()))
-                        .map(each -> new KeyedCell(each.getKey(), each.getValue()))
+                differences.proposals().stream()
+                        .filter(proposal -> leg > 0 || differences.isNewerHere(proposal))
                         .toList());
-        return page.cells().stream().filter(each -> !equal.contains(each.key())).toList();
+        return page.cells().stream()
+                .filter(cell -> !differences.isStoredHere(cell))
+                .toList();
+    }
+
+    private PageDifferences differences(KeySpan span, Page page) {
+        List<KeySpan> parts = PageMessages.partsOf(covered(span, page), partitions);
+        return new PageDifferences(seams.engine(), map.id(), parts, page.cells());
+    }
+
+    private void advance(Page page) {
+        if (page.more()) {
+            next = KeySpan.after(lastKey(page));
+        } else {
+            next = null;
+            leg++;
+        }
+    }
+
+    /** The part of a requested span of which a page has all cells. */
+    private static KeySpan covered(KeySpan span, Page page) {
+        return page.more() ? KeySpan.closed(span.from(), lastKey(page)) : span;
+    }
+
+    private static Key lastKey(Page page) {
+        return page.cells().get(page.cells().size() - 1).key();
     }
 
     private static Page read(ReplyStatus status, ByteReader answer, KeySpan span) {

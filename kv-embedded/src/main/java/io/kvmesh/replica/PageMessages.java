@@ -29,7 +29,10 @@ public final class PageMessages {
     /** Likewise: a set of partitions ends the request. */
     private static final int PARTITIONS_FOLLOW = 8;
 
-    /** The protocol version from which a request may name partitions. */
+    /** Likewise: the page is to have {@link Content#VERSIONS}. */
+    private static final int VERSIONS_ONLY = 16;
+
+    /** The protocol version from which a request may name partitions, and ask for versions only. */
     public static final int PARTITIONS_VERSION = 6;
 
     /** Of all times. */
@@ -38,6 +41,14 @@ public final class PageMessages {
     static final int RECORD_BYTES_MIN = 4 + Key.PARTITION_BYTES + 1 + 8 + 8;
 
     private PageMessages() {}
+
+    /** What a page has for each key. */
+    public enum Content {
+        CELLS,
+
+        /** A tombstone with the version of the cell, which is for comparing and must never be stored. */
+        VERSIONS
+    }
 
     /** One key and what a replica has under it. */
     public record KeyedCell(Key key, Cell cell) {}
@@ -80,7 +91,7 @@ public final class PageMessages {
             boolean despiteLosses,
             long sinceMicros) {
         ReplicaMessages.putHead(writer, epoch, map, span.from());
-        putRest(writer, new RestOfRequest(span.to(), bytesMax, despiteLosses, sinceMicros, null));
+        putRest(writer, new RestOfRequest(span.to(), bytesMax, despiteLosses, sinceMicros, null, Content.CELLS));
     }
 
     /** The room that {@link #putRequestOf} needs. */
@@ -90,9 +101,9 @@ public final class PageMessages {
 
     /** Asks for a full page of those keys of a span that lie in some partitions. */
     public static void putRequestOf(
-            ByteWriter writer, RingEpoch epoch, MapDescriptor map, KeySpan span, BitSet partitions) {
+            ByteWriter writer, RingEpoch epoch, MapDescriptor map, KeySpan span, BitSet partitions, Content content) {
         ReplicaMessages.putHead(writer, epoch, map, span.from());
-        putRest(writer, new RestOfRequest(span.to(), PAGE_BYTES_MAX, false, ALWAYS, partitions));
+        putRest(writer, new RestOfRequest(span.to(), PAGE_BYTES_MAX, false, ALWAYS, partitions, content));
     }
 
     private static void putRest(ByteWriter writer, RestOfRequest rest) {
@@ -101,7 +112,8 @@ public final class PageMessages {
         writer.putByte((to == null ? OPEN_END : END_FOLLOWS)
                 + (rest.despiteLosses() ? DESPITE_LOSSES : 0)
                 + (rest.sinceMicros() == ALWAYS ? 0 : SINCE_FOLLOWS)
-                + (partitions == null ? 0 : PARTITIONS_FOLLOW));
+                + (partitions == null ? 0 : PARTITIONS_FOLLOW)
+                + (rest.content() == Content.CELLS ? 0 : VERSIONS_ONLY));
         if (to != null) {
             writer.putSizedBytes(to.bytes());
         }
@@ -124,7 +136,8 @@ public final class PageMessages {
             int bytesMax,
             boolean despiteLosses,
             long sinceMicros,
-            @Nullable BitSet partitions) {}
+            @Nullable BitSet partitions,
+            Content content) {}
 
     /**
      * The parts of a span that lie in some partitions, in ascending order.
@@ -150,7 +163,7 @@ public final class PageMessages {
 
     static RestOfRequest readRest(Key from, ByteReader reader) {
         int kind = reader.readUnsignedByte();
-        if (kind > END_FOLLOWS + DESPITE_LOSSES + SINCE_FOLLOWS + PARTITIONS_FOLLOW) {
+        if (kind > END_FOLLOWS + DESPITE_LOSSES + SINCE_FOLLOWS + PARTITIONS_FOLLOW + VERSIONS_ONLY) {
             throw new MalformedBytesException("unknown kind " + kind + " of end of a span");
         }
         Key to = kind % DESPITE_LOSSES == OPEN_END ? null : readKey(reader);
@@ -168,7 +181,8 @@ public final class PageMessages {
         if (partitions != null && partitions.length() > KeySpan.PARTITIONS_MAX) {
             throw new MalformedBytesException("there is no partition " + (partitions.length() - 1));
         }
-        return new RestOfRequest(to, bytesMax, despiteLosses, sinceMicros, partitions);
+        Content content = (kind & VERSIONS_ONLY) == 0 ? Content.CELLS : Content.VERSIONS;
+        return new RestOfRequest(to, bytesMax, despiteLosses, sinceMicros, partitions, content);
     }
 
     /** What a record takes in a page at most. */

@@ -3,8 +3,10 @@ package io.kvmesh.replica;
 import io.kvmesh.api.KvException;
 import io.kvmesh.codec.ByteReader;
 import io.kvmesh.codec.ByteWriter;
+import io.kvmesh.model.Cell;
 import io.kvmesh.model.Key;
 import io.kvmesh.model.KeySpan;
+import io.kvmesh.replica.PageMessages.Content;
 import io.kvmesh.replica.PageMessages.KeyedCell;
 import io.kvmesh.replica.PageMessages.Page;
 import io.kvmesh.replica.PageMessages.RestOfRequest;
@@ -28,6 +30,9 @@ import java.util.function.BiFunction;
  * who copies a partition for a change of the ring would else miss such a write for ever.
  */
 public final class PageService {
+    /** A page of versions ends after so many bytes of cells, since the replica reads their values nevertheless. */
+    private static final int SCANNED_BYTES_MAX = 16 * PageMessages.PAGE_BYTES_MAX;
+
     private final StorageEngine engine;
     private final Scheduler scheduler;
     private final Replica replica;
@@ -108,12 +113,15 @@ public final class PageService {
         List<KeySpan> parts = PageMessages.partsOf(new KeySpan(head.key(), rest.to()), rest.partitions());
         List<KeyedCell> cells = new ArrayList<>();
         int bytes = 0;
+        long scannedBytes = 0;
         boolean more = false;
         for (int part = 0; part < parts.size() && !more; part++) {
             try (CellCursor cursor = scan(head, parts.get(part), rest)) {
                 while (!more && cursor.next()) {
-                    if (bytes < rest.bytesMax()) {
-                        KeyedCell record = new KeyedCell(cursor.key(), cursor.cell());
+                    if (bytes < rest.bytesMax() && scannedBytes < SCANNED_BYTES_MAX) {
+                        Cell cell = rest.content() == Content.CELLS ? cursor.cell() : Cell.tombstone(cursor.version());
+                        KeyedCell record = new KeyedCell(cursor.key(), cell);
+                        scannedBytes += cursor.sizeBytes();
                         cells.add(record);
                         bytes += PageMessages.recordBytes(record);
                     } else {

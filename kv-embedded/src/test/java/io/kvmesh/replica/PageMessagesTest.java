@@ -13,6 +13,7 @@ import io.kvmesh.model.MapDescriptor;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
 import io.kvmesh.model.Version;
+import io.kvmesh.replica.PageMessages.Content;
 import io.kvmesh.replica.PageMessages.KeyedCell;
 import io.kvmesh.replica.PageMessages.Page;
 import io.kvmesh.replica.PageMessages.RestOfRequest;
@@ -68,7 +69,7 @@ class PageMessagesTest {
         assertThat(asked.epoch()).isEqualTo(EPOCH);
         Key from = asked.key();
         assertThat(PageMessages.readRest(from, reader))
-                .isEqualTo(new RestOfRequest(null, PageMessages.PAGE_BYTES_MAX, true, 7, null));
+                .isEqualTo(new RestOfRequest(null, PageMessages.PAGE_BYTES_MAX, true, 7, null, Content.CELLS));
     }
 
     @Test
@@ -87,7 +88,7 @@ class PageMessagesTest {
         BitSet partitions = BitSet.valueOf(new long[] {0b10_0000_0110});
         KeySpan span = new KeySpan(Key.of(2, new byte[] {7}), null);
         ByteWriter writer = new ByteWriter(64);
-        PageMessages.putRequestOf(writer, EPOCH, MAP, span, partitions);
+        PageMessages.putRequestOf(writer, EPOCH, MAP, span, partitions, Content.CELLS);
 
         assertThat(HexFormat.of().formatHex(writer.toBytes())).endsWith("08" + "00040000" + "00000002" + "0602");
         assertThat(writer.length()).isEqualTo(PageMessages.requestBytesOf(span, partitions));
@@ -96,9 +97,21 @@ class PageMessagesTest {
     }
 
     @Test
+    void aRequestMayAskForVersionsOnly() {
+        BitSet partitions = BitSet.valueOf(new long[] {1});
+        ByteWriter writer = new ByteWriter(64);
+        PageMessages.putRequestOf(writer, EPOCH, MAP, new KeySpan(FIRST, null), partitions, Content.VERSIONS);
+
+        assertThat(hex(writer)).endsWith("18" + "00040000" + "00000001" + "01");
+        ByteReader reader = new ByteReader(writer.toBytes());
+        Key from = ReplicaMessages.readHead(reader).key();
+        assertThat(PageMessages.readRest(from, reader).content()).isEqualTo(Content.VERSIONS);
+    }
+
+    @Test
     void unreasonableRequestsAreRefused() {
         assertRefused("01" + "00000003" + "00a175" + "00000001", "cannot end before its first key");
-        assertRefused("10", "unknown kind 16");
+        assertRefused("20", "unknown kind 32");
         assertRefused("08" + "00000001" + "00002001" + "00".repeat(8_192) + "01", "there is no partition 65536");
         assertRefused("01" + "00000001" + "00", "has no partition");
         assertRefused("00" + "00000000", "1 to 262144 are allowed");

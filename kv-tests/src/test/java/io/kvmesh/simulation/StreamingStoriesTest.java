@@ -241,7 +241,7 @@ class StreamingStoriesTest {
     }
 
     @Test
-    void nothingIsLeftToFetchWhileWhatCameIsWrittenToTables() {
+    void nothingIsLeftToFetchDuringTheLastSync() {
         startThree(7);
         KvMap<String, String> last = cluster.member(0).store().map("small", String.class, String.class);
         for (int i = 0; i < 20; i++) {
