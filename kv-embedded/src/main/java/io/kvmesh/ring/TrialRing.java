@@ -95,6 +95,10 @@ final class TrialRing {
             }
             walk(partition, at);
             tell(replicas[partition], choice.chosen(), change);
+            if (held[self] == replicas.length && choice.chosen()[0] != self) {
+                // Only first replicas can still change, and walks that begin earlier meet another member first too.
+                return true;
+            }
             partition = (partition + replicas.length - 1) % replicas.length;
         }
         return true;
