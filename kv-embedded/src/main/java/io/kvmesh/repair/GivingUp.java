@@ -117,12 +117,13 @@ public final class GivingUp {
      * disk.
      */
     public boolean isNothingLeft(RingEpoch state) {
-        if (seams.engine().maps().isEmpty()) {
-            return true;
-        }
         synchronized (this) {
-            return state.equals(nothingLeftAt);
+            if (state.equals(nothingLeftAt)) {
+                return true;
+            }
         }
+        // Last, since it lists all maps, and each write of siblings asks.
+        return seams.engine().maps().isEmpty();
     }
 
     /** Whether this member holds no partition, and the living replicas have got all that it stores. */
@@ -223,7 +224,7 @@ public final class GivingUp {
         if (found.isEmpty()) {
             onNothingLeft.run();
         } else {
-            LOG.info("{} partitions are stored here that the ring gives to others: they are given up", found);
+            LOG.info("Handing over {} partitions that the ring gives to other members", found.cardinality());
         }
         return found;
     }
@@ -298,7 +299,7 @@ public final class GivingUp {
             onDropEnded.run();
         }
         dropped.stream().forEach(partition -> history.forget(partition, partition));
-        LOG.info("The partitions {} were handed over and are dropped", dropped);
+        LOG.info("Handed over and dropped {} partitions", dropped.cardinality());
         synchronized (this) {
             handed.andNot(dropped);
         }

@@ -77,15 +77,16 @@ public final class SiblingMaps {
      * the vector entries that cover those items must outlive the hints.
      */
     public long prunableBeforeMicros(MapId map, int partition) {
-        long presentMicros = purgeableBeforeMicros(map, partition);
         if (pruningDelayNanos == 0) {
-            return presentMicros;
+            return purgeableBeforeMicros(map, partition);
         }
         Samples known = samples.get(map);
         if (known == null || clock.monotonicNanos() - known.takenNanos >= pruningDelayNanos) {
             known = resample(map);
         }
-        return known.agedMicros.length == 0 ? Long.MIN_VALUE : Math.min(presentMicros, known.agedMicros[partition]);
+        return known.agedMicros.length == 0
+                ? Long.MIN_VALUE
+                : Math.min(purgeableBeforeMicros(map, partition), known.agedMicros[partition]);
     }
 
     private long purgeableBeforeMicros(MapId map, int partition) {
