@@ -47,7 +47,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The {{ $labels.use }} certificate of {{ $labels.instance }} expires within 14 days, or has expired'
-          description: Restart the members one by one with new certificates. New connections refuse an expired one.
+          description: Replace the certificate files, or restart the members one by one with a new SSLContext.
       # No other member reports the last one as unreachable.
       - alert: KvMeshNotScraped
         expr: up == 0 and on (job, instance) last_over_time(kvmesh_held_ratio[1d])

@@ -30,6 +30,7 @@ class TieBreakerTest {
 
     private final Map<Integer, TieBreaker> tieBreakers = new TreeMap<>();
     private boolean hasSeeds = true;
+    private boolean hasMetrics;
     private final SimCluster cluster =
             SimCluster.of(2).configureEach(this::settings).seed(1);
     private final SimTieBreaker database = new SimTieBreaker(cluster.loop());
@@ -116,16 +117,19 @@ class TieBreakerTest {
     @EnumSource(names = {"DOWN", "STALLED"})
     @Tag("slow")
     void anOutageOfTheDatabaseStopsNoFoundingAndNoDeployment(Link link) {
+        hasMetrics = true;
         configure(0, 1);
         database.use(0, link);
         database.use(1, link);
         cluster.start();
         database.heal();
         awaitHealthy();
+        assertThat(failingGauge(0)).isZero();
         database.use(0, link);
         database.use(1, link);
         pass(8);
         assertThat(problems(0)).contains("the tie-breaker fails");
+        assertThat(failingGauge(0)).isOne();
         for (SimMember member : cluster.members()) {
             cluster.runUntil("safe", () -> member.store().admin().isSafe(), LIMIT);
             member.stop();
@@ -323,7 +327,7 @@ class TieBreakerTest {
 
     private KvConfig.Builder settings(int member, KvConfig.Builder usual) {
         KvConfig.Builder builder = hasSeeds ? usual : withoutSeeds(cluster.member(member));
-        builder.goOnAloneAfter(Duration.ofSeconds(3));
+        builder.goOnAloneAfter(Duration.ofSeconds(3)).metrics(hasMetrics);
         return tieBreakers.containsKey(member) ? builder.tieBreaker(tieBreakers.get(member)) : builder;
     }
 
@@ -390,6 +394,16 @@ class TieBreakerTest {
 
     private KvStore store(int member) {
         return cluster.member(member).store();
+    }
+
+    private double failingGauge(int member) {
+        return store(member).admin().metrics().stream()
+                .filter(metric -> metric.name().equals("kvmesh_tie_breaker_failing"))
+                .findFirst()
+                .orElseThrow()
+                .samples()
+                .get(0)
+                .value();
     }
 
     private String problems(int member) {
