@@ -361,6 +361,7 @@ public final class Roster {
         listener.onChanged(node);
         EndpointState state = table.state(node);
         PeerAddress address = state == null ? null : state.address();
+        boolean hasLeft = state != null && state.status() == EndpointStatus.LEFT;
         switch (detector.state(node)) {
             case ALIVE -> LOG.info("Member {} at {} is alive", node, address);
             case SUSPECT ->
@@ -374,7 +375,7 @@ public final class Roster {
                         "Member {} at {} is dead{}",
                         node,
                         address,
-                        isDataless(node) ? "" : "; it keeps its place in the ring");
+                        isDataless(node) || hasLeft ? "" : "; it keeps its place in the ring");
         }
     }
 

@@ -119,7 +119,7 @@ public final class Membership implements PeerSessions.Listener {
      * @param place where this member is, and what it wants of the ring
      * @param seeds where other members may be found; this member's own address among them does no harm
      * @param store what an earlier run knew of members and ring, and where both are saved; null if nothing is. It stays
-     *     the caller's to close, after this membership; nobody else uses it meanwhile but on the control thread
+     *     the caller's to close, after this membership; until then it may be used only on the control thread
      * @throws NodeStoreException if the store cannot be read
      */
     public void start(PeerAddress ownAddress, Place place, List<PeerAddress> seeds, @Nullable NodeStore store) {
