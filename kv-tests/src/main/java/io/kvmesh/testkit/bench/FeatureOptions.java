@@ -55,9 +55,12 @@ record FeatureOptions(ClusterOptions mesh, List<Figure> figures, int keys, int w
      */
     private static final String KEEP_COMPILE_QUEUE = "--jvm -XX:TieredCompileTaskTimeout=600000";
 
+    /** In a virtual machine the first use of a page is slow, and would fall into the turn that allocates most. */
+    private static final String TOUCH_HEAP = "--jvm -XX:+AlwaysPreTouch";
+
     private static final String DEFAULTS =
             "--records 1000000 --value 100 --threads 16 --runs 5 --seconds 1 --jvm -Xms2g --jvm -Xmx2g "
-                    + KEEP_COMPILE_QUEUE;
+                    + KEEP_COMPILE_QUEUE + " " + TOUCH_HEAP;
     private static final int KEYS_MIN = 100;
     private static final int KEYS_MAX = 5_000_000;
 
