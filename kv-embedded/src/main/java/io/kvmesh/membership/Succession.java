@@ -89,7 +89,8 @@ final class Succession {
             return false;
         }
         long rival = tieBreaker.rivalLineage(own);
-        if (rival != 0) {
+        // The row of a ring that has given way is taken over a few seconds after its last write.
+        if (rival != 0 && store.endOf(rival) == null) {
             return stepDown(own, rival);
         }
         List<RingState> others = merging.otherRings();
@@ -155,9 +156,15 @@ final class Succession {
                 && !own.epoch().isAfter(predecessor);
     }
 
-    /** A member with data does not move to a ring that newcomers have founded. That ring gives way to a successor. */
+    /**
+     * A member with data does not move to a ring that newcomers have founded. That ring gives way to a successor,
+     * unless it has the tie-breaker's row, without which no successor can be founded.
+     */
     private boolean mayMoveTo(RingState other, RingState own) {
-        return other.originLineage() == own.originLineage() || other.isOlderThan(own) || own.standing(self()) == null;
+        return other.originLineage() == own.originLineage()
+                || other.isOlderThan(own)
+                || own.standing(self()) == null
+                || tieBreaker.hasRow(other);
     }
 
     /** Null if it is not this member's turn to found one. */

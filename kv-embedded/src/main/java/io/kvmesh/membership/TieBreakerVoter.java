@@ -110,6 +110,12 @@ final class TieBreakerVoter {
         return writers.isEmpty() || isReached ? 0 : row.decided().lineage();
     }
 
+    /** Whether the row belonged to a ring when this member read it last. */
+    boolean hasRow(RingState ring) {
+        TieBreakerRow row = acceptor == null ? null : acceptor.row();
+        return row != null && row.belongsTo(ring);
+    }
+
     /** Whether a member may still serve behind a network partition, for all that a required tie-breaker tells. */
     boolean mayStillRun(NodeId node, RingState state) {
         return isRequired(state) && (acceptor == null || !acceptor.isSilent(node, state));

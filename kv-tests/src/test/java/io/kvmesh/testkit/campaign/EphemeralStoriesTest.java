@@ -437,6 +437,33 @@ class EphemeralStoriesTest {
     }
 
     @Test
+    void theRowOfARingThatHasGivenWayStopsNoMajority() {
+        startWithTieBreaker(3);
+        String ring = admin(0).ring().id();
+        List.of(1, 2).forEach(index -> pod(index).pause());
+        pass(15);
+        assertThat(admin(0).ring().id()).isNotEqualTo(ring);
+        List.of(1, 2).forEach(index -> pod(index).resume());
+        pods.awaitRest();
+        pod(0).kill();
+        pass(2);
+        assertThat(admin(1).ring().id()).isEqualTo(ring);
+        assertThat(admin(1).health().available()).isTrue();
+    }
+
+    @Test
+    void aContainerThatRestartsAfterAllWereReplacedJoinsTheRingThatHasTheRow() {
+        startWithTieBreaker(3);
+        pods.open().forEach(SimMember::kill);
+        create(3, 4);
+        pods.awaitRest();
+        pass(10);
+        pods.restart(pod(0));
+        assertThat(timeOf(pods::awaitRest)).isLessThan(PROMISED);
+        expectServiceWithAllKeys(3);
+    }
+
+    @Test
     void aNewcomerThatOutlivesAllMembersAndTheRowBeginsAgain() {
         SimTieBreaker database = startWithTieBreaker(3);
         pod(0).kill();
