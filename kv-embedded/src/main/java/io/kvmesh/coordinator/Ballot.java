@@ -17,6 +17,9 @@ record Ballot(Version version, boolean isByClock, long clockOffsetMicros) {
     /** Of a read. */
     static final Ballot NONE = new Ballot(Version.NONE, false, 0);
 
+    /** Half of what replicas accept of a clock. The other half is left for the difference between clocks. */
+    private static final long LEAD_MICROS_MAX = HybridClock.AHEAD_MICROS_MAX / 2;
+
     /**
      * The next ballot for a key.
      *
@@ -30,7 +33,7 @@ record Ballot(Version version, boolean isByClock, long clockOffsetMicros) {
             CoordinatorContext context, MapId map, Key key, boolean plain, Version above, long givenBeforeMicros) {
         // Read first: if the clock jumps before the next line, the timestamp must not count for the old offset.
         long clockOffsetMicros = context.stamps().offsetMicros();
-        if (!above.equals(Version.NONE) && !context.stamps().isTooFarAhead(above.timestampMicros())) {
+        if (!above.equals(Version.NONE) && context.stamps().aheadMicros(above.timestampMicros()) <= LEAD_MICROS_MAX) {
             context.stamps().observe(above.timestampMicros());
         }
         long stampMicros = context.stamps().nextForOthers(plain);
@@ -42,7 +45,17 @@ record Ballot(Version version, boolean isByClock, long clockOffsetMicros) {
             stampMicros = context.futureTimestamps()
                     .next(map, key, plain, above, context.clock().monotonicNanos());
         }
-        return new Ballot(new Version(stampMicros, context.self()), isByClock, clockOffsetMicros);
+        Version version = new Version(stampMicros, context.self());
+        return new Ballot(version, isByClock && !isCountedOn(context.stamps(), stampMicros), clockOffsetMicros);
+    }
+
+    /**
+     * Whether a timestamp is well ahead of this member's wall clock, because the hybrid clock has observed one like it.
+     * It says nothing about the wall clock, and a replica whose clock is a little late must not refuse it.
+     */
+    private static boolean isCountedOn(HybridClock hlc, long timestampMicros) {
+        long aheadMicros = hlc.aheadMicros(timestampMicros);
+        return aheadMicros > LEAD_MICROS_MAX && aheadMicros <= HybridClock.AHEAD_MICROS_MAX;
     }
 
     /** Whether {@link #justAbove} this version gives a ballot below this member's clock. */

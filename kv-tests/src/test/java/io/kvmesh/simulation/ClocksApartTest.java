@@ -12,6 +12,7 @@ import java.time.Duration;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** A member whose clock is off is named by all, and stays of use. */
@@ -157,6 +158,27 @@ class ClocksApartTest {
         cluster.awaitAllAlive();
         cluster.runFor(Duration.ofSeconds(30));
         assertThat(map(2).with(ConsistencyLevel.ONE).get("k")).isEqualTo("with a right clock");
+    }
+
+    /** After a crash a replica rejects the ballots of the next second or two, so writes run ahead of all clocks. */
+    @ParameterizedTest
+    @CsvSource({"0, 0", "0, 1", "1, 0", "1, 1"})
+    void clocksThatDifferALittleFailNoWriteAfterACrash(int early, int pauseSeconds) {
+        cluster.member(early).clock().setOffset(Duration.ofMillis(300));
+        cluster.runFor(ROUNDS);
+        map(0).put("k", "");
+        cluster.member(0).kill();
+        cluster.runFor(Duration.ofSeconds(pauseSeconds));
+        cluster.member(0).start();
+        int rounds = 40;
+        for (int round = 0; round < rounds; round++) {
+            for (int member = 0; member < 3; member++) {
+                map(member).merge("k", "x", String::concat);
+                map(member).with(ConsistencyLevel.ALL).set(member + "/" + round, "new");
+            }
+            cluster.runFor(Duration.ofMillis(50));
+        }
+        assertThat(map(1).get("k")).hasSize(3 * rounds);
     }
 
     private KvMap<String, String> map(int member) {
