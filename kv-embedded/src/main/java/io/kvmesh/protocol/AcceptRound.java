@@ -328,6 +328,11 @@ final class AcceptRound {
         return isUnder(present) || !quorum.hasPair();
     }
 
+    /** Whether the coordinator has moved into a ring of another lineage since this round. */
+    boolean isOfOtherRing(Quorum present) {
+        return present.epoch().lineage() != quorum.epoch().lineage();
+    }
+
     private boolean isUnder(Quorum present) {
         return present.epoch().equals(quorum.epoch())
                 && present.replicas().equals(quorum.replicas())

@@ -337,7 +337,9 @@ public final class CasMachine implements Machine {
             }
         }
         for (Proposal proposal : proposals) {
-            if (proposal.votes().isBlind() && proposal.votes().wasVisible()) {
+            // An older base shows that the majority is gone, or of another ring. Confirming it would erase the write.
+            boolean isKept = !proposal.votes().version().isNewerThan(Version.of(base));
+            if (isKept && proposal.votes().isBlind() && proposal.votes().wasVisible()) {
                 return proposal;
             }
         }
@@ -408,6 +410,11 @@ public final class CasMachine implements Machine {
             // One replica does not show that the base is the key's value.
             seen.add(baseVersion);
             retry(Retry.NOW);
+        } else if (inDoubt
+                && accepts.stream()
+                        .anyMatch(votes -> votes.isOfOtherRing(promises.round().quorum()))) {
+            // A new version of the base would hide all that the other ring has yet to hand over of this key.
+            waitOrGiveUp(false, "this member has moved into another ring meanwhile");
         } else if (inDoubt || !promises.isChosen(base)) {
             // An earlier proposal can still be chosen until a higher ballot is.
             proposeBase(inDoubt);
