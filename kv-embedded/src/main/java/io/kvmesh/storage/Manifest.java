@@ -116,6 +116,7 @@ final class Manifest implements AutoCloseable {
             started.sync();
             files.syncDirectory(directory);
             switchCurrent();
+            deleteOthers();
             complete = true;
         } finally {
             if (!complete) {
@@ -123,7 +124,6 @@ final class Manifest implements AutoCloseable {
             }
         }
         firstEditEnd = started.positionBytes();
-        deleteOthers();
         return started;
     }
 
