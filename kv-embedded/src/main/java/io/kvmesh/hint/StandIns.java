@@ -12,9 +12,9 @@ import org.jspecify.annotations.Nullable;
  * The members that may keep a write for replicas that cannot be reached, so that it counts for the level. Immutable.
  *
  * <p>They are those next on the ring behind the replicas that are alive, and at last this member, if it is neither a
- * replica nor dataless. Each is the fallback of one replica only, since a level promises that so many disks have the write;
- * but where one is enough, at {@link ConsistencyLevel#ANY}, it may keep it for several. Where a level is about data
- * centres, a replica's fallback is in the same one.
+ * replica nor dataless. Each is the fallback of one replica only, since a level promises that so many disks have the
+ * write. Where one is enough, at {@link ConsistencyLevel#ANY}, a fallback may keep it for several. Where a level is
+ * about data centres, a replica's fallback is in the same one.
  */
 public final class StandIns {
     /** For writes for which only replicas count. */

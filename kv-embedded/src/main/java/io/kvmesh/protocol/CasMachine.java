@@ -410,9 +410,7 @@ public final class CasMachine implements Machine {
             // One replica does not show that the base is the key's value.
             seen.add(baseVersion);
             retry(Retry.NOW);
-        } else if (inDoubt
-                && accepts.stream()
-                        .anyMatch(votes -> votes.isOfOtherRing(promises.round().quorum()))) {
+        } else if (inDoubt && hasMovedIntoAnotherRing()) {
             // A new version of the base would hide all that the other ring has yet to hand over of this key.
             waitOrGiveUp(false, "this member has moved into another ring meanwhile");
         } else if (inDoubt || !promises.isChosen(base)) {
@@ -427,6 +425,11 @@ public final class CasMachine implements Machine {
             }
             complete(base);
         }
+    }
+
+    private boolean hasMovedIntoAnotherRing() {
+        Quorum present = prepare().round().quorum();
+        return accepts.stream().anyMatch(votes -> votes.isOfOtherRing(present));
     }
 
     private void proposeBase(boolean tracked) {

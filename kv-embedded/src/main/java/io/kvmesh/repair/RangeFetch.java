@@ -127,7 +127,7 @@ final class RangeFetch {
         long askedNanos = seams.clock().monotonicNanos();
         long bytesBefore = bytes;
         metCallers = false;
-        // Cells with siblings can differ under one version.
+        // A cell with siblings must be joined even if it is the older one.
         if (settling && leg > 0 && partitions != null && !map.hasSiblings()) {
             fetchDifferences(asked.source(), span);
         } else {
