@@ -178,7 +178,10 @@ class RollingUpgradeTest {
                 .directory(directory.toFile())
                 .inheritIO();
         // Inside a repository git would skip all files of the patch.
-        git.environment().put("GIT_CEILING_DIRECTORIES", directory.getParent().toString());
+        git.environment()
+                .put(
+                        "GIT_CEILING_DIRECTORIES",
+                        directory.resolve("..").normalize().toString());
         assertThat(git.start().waitFor()).isZero();
     }
 
