@@ -11,6 +11,7 @@ import java.util.BitSet;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -25,7 +26,8 @@ import org.slf4j.LoggerFactory;
  *       all there is to remember, so a restart goes on where it was.
  *   <li>Find those that their replicas have already, see {@link HandOverCheck}, and hand over the others one by one,
  *       see {@link HandOver}. While the ring is switched but still written to as before, those that this member is
- *       about to lose are handed over, too, and dropped when the change is over.
+ *       about to lose are handed over, too, and dropped when the change is over. A write of siblings can succeed on
+ *       this replica alone until then, so a store with such maps checks those partitions again.
  *   <li>Drop at once all that were handed over, if the ring has not given them to this member meanwhile.
  *   <li>What could not be handed over is tried again after a pause.
  * </ol>
@@ -47,6 +49,9 @@ public final class GivingUp {
     private final Job job;
     /** What was handed over and is still stored. */
     private final BitSet handed = new BitSet();
+
+    /** The partitions that still took writes here when the latest pass began. */
+    private final BitSet writable = new BitSet();
 
     private boolean dropping;
     /** Whether the living replicas have got every partition since this member has last held any, in this ring. */
@@ -128,7 +133,7 @@ public final class GivingUp {
 
     /** Whether this member holds no partition, and the living replicas have got all that it stores. */
     public synchronized boolean hasOfferedAll() {
-        return offeredAll;
+        return offeredAll && (writable.isEmpty() || !seams.engine().siblings().hasMap());
     }
 
     /**
@@ -167,6 +172,7 @@ public final class GivingUp {
         if (!seams.replica().fence().olderWritesAreIn()) {
             return WRITES_PAUSE_NANOS;
         }
+        noteWritable(view);
         boolean dropped = false;
         String obstacle = null;
         try {
@@ -195,6 +201,20 @@ public final class GivingUp {
         return dropped ? 0 : pauseNanos;
     }
 
+    /** Forgets the hand-over of partitions that may have taken a write of siblings since. */
+    private synchronized void noteWritable(ClusterView view) {
+        BitSet closed = (BitSet) writable.clone();
+        int partitions =
+                view.ring().members().isEmpty() ? 0 : view.ring().partitioner().partitions();
+        writable.clear();
+        IntStream.range(0, partitions).filter(view::holds).forEach(writable::set);
+        closed.andNot(writable);
+        if (!closed.isEmpty() && seams.engine().siblings().hasMap()) {
+            handed.andNot(closed);
+            offeredAll = false;
+        }
+    }
+
     /** @param failed the partitions that the pass could not give to their living replicas */
     private synchronized void noteOffers(ClusterView began, BitSet failed) {
         ClusterView now = seams.view().get();
@@ -218,7 +238,6 @@ public final class GivingUp {
         BitSet found = StoredPartitions.find(seams.engine(), strange);
         synchronized (this) {
             handed.and(found);
-
             nothingLeftAt = found.isEmpty() ? view.epoch() : null;
         }
         if (found.isEmpty()) {
@@ -318,6 +337,7 @@ public final class GivingUp {
             return dropped;
         }
         dropped.or(handed);
+        dropped.andNot(writable);
         handed.stream().filter(partition -> view.holds(partition)).forEach(dropped::clear);
         dropping = !dropped.isEmpty();
         return dropped;

@@ -20,8 +20,10 @@ public final class SiblingMaps {
     private volatile long pruningDelayNanos;
     private volatile IntPredicate isWhole = partition -> true;
 
+    /** Written under this object's monitor. */
+    private volatile boolean hasMap;
+
     // Guarded by this:
-    private boolean hasMap;
     private Runnable onFirstMap = () -> {};
 
     SiblingMaps(Clock clock, int partitions, Function<MapId, PurgeLimits> purgeLimits) {
@@ -39,6 +41,11 @@ public final class SiblingMaps {
         if (hasMap) {
             action.run();
         }
+    }
+
+    /** Whether the store has had a map with siblings since it was opened. */
+    public boolean hasMap() {
+        return hasMap;
     }
 
     synchronized void beforeAdding(MapDescriptor map) {

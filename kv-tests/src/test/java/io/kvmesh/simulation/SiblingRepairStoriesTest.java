@@ -3,14 +3,17 @@ package io.kvmesh.simulation;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.kvmesh.KvStore;
+import io.kvmesh.api.Admin;
 import io.kvmesh.api.Context;
 import io.kvmesh.api.Durability;
 import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.MapSpec;
 import io.kvmesh.api.MemberStanding;
 import io.kvmesh.api.RepairResult;
+import io.kvmesh.api.RingInfo.Phase;
 import io.kvmesh.api.SiblingMap;
 import io.kvmesh.testkit.DiskImage;
+import io.kvmesh.testkit.LinkSettings;
 import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.SimMember;
 import java.io.IOException;
@@ -93,6 +96,27 @@ class SiblingRepairStoriesTest {
         heal();
 
         cluster.member(2).store().admin().leave();
+        cluster.runUntil("m2 has left", () -> hasLeft(2), LIMIT);
+        cluster.member(2).stop();
+
+        assertAllHave("tea", "milk");
+    }
+
+    @Test
+    void aMemberThatLeavesHandsOffWhatItTookAfterItsFirstHandOver() {
+        create(3, builder -> builder);
+        start(3);
+        carts(0).put(ADA, "milk", Context.NONE);
+        cluster.network().use(LinkSettings.RELIABLE.withDelay(Duration.ofMillis(20), Duration.ofMillis(20)));
+        cluster.network().use(0, 1, LinkSettings.RELIABLE.withDelay(Duration.ofMillis(200), Duration.ofMillis(200)));
+        Admin leaving = cluster.member(2).store().admin();
+
+        leaving.leave();
+        cluster.runUntil("m2 has handed over", () -> leaving.health().toString().contains(" 0 to hand over"), LIMIT);
+        assertThat(leaving.ring().phase()).isEqualTo(Phase.SWITCHED);
+        cluster.network().isolate(2);
+        carts(2).put(ADA, "tea", Context.NONE);
+        cluster.network().heal();
         cluster.runUntil("m2 has left", () -> hasLeft(2), LIMIT);
         cluster.member(2).stop();
 
