@@ -166,6 +166,10 @@ public final class SiblingCoordinator {
         /** Of a replica that may have stored the write. */
         @Nullable
         KvException doubt;
+
+        /** The last replica that did not reply in time, unless it was asked a second time. */
+        @Nullable
+        NodeId silent;
     }
 
     private boolean write(SiblingCall call, SiblingWrite write, Attempts attempts) {
@@ -173,6 +177,11 @@ public final class SiblingCoordinator {
             ClusterView view = context.view().get();
             requirePossible(call, view);
             NodeId author = chooseAuthor(call, view, attempts.failed);
+            if (author == null && !mayDetach(call)) {
+                // That replica may only be slow, and nothing else is left to spend the timeout on.
+                author = attempts.silent;
+                attempts.silent = null;
+            }
             if (author == null) {
                 return writeDetached(call, write, attempts.refusal);
             }
@@ -186,8 +195,10 @@ public final class SiblingCoordinator {
     /** The cell that the replica has stored; null if the write is to be tried again. */
     private @Nullable Cell requestDot(
             SiblingCall call, ClusterView view, NodeId author, SiblingWrite write, Attempts attempts) {
-        boolean mayRepeat =
-                call.level().isLenient() && !author.equals(context.self()) && write.kind() != SiblingKind.COUNTER;
+        boolean mayRepeat = call.level().isLenient()
+                && !author.equals(context.self())
+                && write.kind() != SiblingKind.COUNTER
+                && !attempts.failed.contains(author);
         SiblingDotRequest request =
                 new SiblingDotRequest(mayRepeat ? call.brief(call.level()) : call.next(), view, author);
         try {
@@ -197,6 +208,7 @@ public final class SiblingCoordinator {
             if (mayRepeat && e instanceof WriteTimeoutException && e.getCause() == null) {
                 repeatedWrites.increment();
                 attempts.doubt = e;
+                attempts.silent = author;
                 attempts.failed.add(author);
             } else if (e.outcome() == KvException.Outcome.UNKNOWN || coordinator.isAlone()) {
                 throw e;
@@ -245,11 +257,14 @@ public final class SiblingCoordinator {
         }
     }
 
+    private boolean mayDetach(SiblingCall call) {
+        HintedHandoff handoff = context.handoff();
+        return handoff != null && handoff.keepsOnlyCopies() && call.level().mode() != SiblingLevel.Mode.STRICT;
+    }
+
     /** @param refusal why the last replica that answered did not take the write; null if none has answered */
     private boolean writeDetached(SiblingCall call, SiblingWrite write, @Nullable KvException refusal) {
-        HintedHandoff handoff = context.handoff();
-        boolean mayHint =
-                handoff != null && handoff.keepsOnlyCopies() && call.level().mode() != SiblingLevel.Mode.STRICT;
+        boolean mayHint = mayDetach(call);
         if (refusal != null && !(mayHint && refusal instanceof UnavailableException)) {
             throw refusal;
         } else if (!mayHint) {

@@ -7,6 +7,7 @@ import io.kvmesh.KvStore;
 import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.Context;
 import io.kvmesh.api.CounterMap;
+import io.kvmesh.api.Durability;
 import io.kvmesh.api.FieldMap;
 import io.kvmesh.api.KeyInfo;
 import io.kvmesh.api.KvConfig;
@@ -16,6 +17,7 @@ import io.kvmesh.api.SiblingMap;
 import io.kvmesh.api.Siblings;
 import io.kvmesh.api.UnavailableException;
 import io.kvmesh.api.WriteTimeoutException;
+import io.kvmesh.testkit.DiskSpeed;
 import io.kvmesh.testkit.LinkSettings;
 import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.junit.ClusterSettings;
@@ -44,6 +46,16 @@ class SiblingAvailabilityTest {
             return builder.replicationFactor(2)
                     .hintWindow(Duration.ofSeconds(10))
                     .metrics(true);
+        }
+    }
+
+    static final class TwoCopiesWithoutHints implements ClusterSettings {
+        @Override
+        public KvConfig.Builder apply(KvConfig.Builder builder) {
+            return builder.replicationFactor(2)
+                    .hintWindow(Duration.ZERO)
+                    .durability(Durability.SYNC)
+                    .operationTimeout(Duration.ofSeconds(2));
         }
     }
 
@@ -281,6 +293,25 @@ class SiblingAvailabilityTest {
                 .isEqualTo(1);
         assertThat(carts.get(key).values()).containsExactly("second");
         assertThat(counts.get(key)).isEqualTo(21);
+    }
+
+    @Tag("slow")
+    @KvSim(members = 3, seeds = 1, settings = TwoCopiesWithoutHints.class)
+    void aSlowReplicaGetsTheRestOfTheTimeoutIfNoOtherAnswers(SimCluster cluster) {
+        SiblingMap<String, String> carts = carts(cluster, 0);
+        String key = keyOfOthers(cluster, "carts");
+        carts.put(key, "first", Context.NONE);
+        Context first = carts.get(key).context();
+        cluster.network().isolate(2);
+        cluster.runFor(Duration.ofSeconds(15));
+        Duration sync = Duration.ofMillis(600);
+        cluster.member(1).disk().use(DiskSpeed.INSTANT.withSyncs(sync, sync));
+
+        carts.put(key, "second", first);
+
+        cluster.member(1).disk().use(DiskSpeed.INSTANT);
+        assertThat(carts.get(key).values()).containsExactly("second");
+        heal(cluster);
     }
 
     @KvSim(members = 3, seeds = 1, settings = TwoCopies.class)
