@@ -152,6 +152,18 @@ public final class Acceptor {
         return new Reply.Voted(Reply.Vote.SUPERSEDED, stored);
     }
 
+    /**
+     * The driver could not store a cell that {@link #accept} has just admitted. Beside the older cell, its table would
+     * tell a proposer that the cell took effect (I2).
+     */
+    public void notStored(KeyOfMap key, Version version) {
+        KeyRecord record = records.find(key);
+        if (record != null) {
+            record.table = record.table.ballot().equals(version) ? AppliedTable.lost(version) : record.table;
+            record.stored = Version.NONE;
+        }
+    }
+
     /** The cell of a proposal never arrives without a table: an older one would pass for complete (I2). */
     private static @Nullable AppliedTable tableOf(Request.Accept request) {
         Version version = request.cell().version();

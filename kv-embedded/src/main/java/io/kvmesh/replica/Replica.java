@@ -174,6 +174,11 @@ public final class Replica {
             return vote.vote() == Reply.Vote.ACCEPTED || vote.vote() == Reply.Vote.SUPERSEDED;
         }
 
+        @Override
+        public void onNotStored(Mutation mutation) {
+            acceptor.notStored(request.key(), mutation.cell().version());
+        }
+
         /** After a power loss a replica fetches only recent timestamps, so that would not restore an old ballot. */
         @Override
         public boolean needsSync() {

@@ -691,6 +691,9 @@ public final class StorageEngine implements AutoCloseable {
     public interface WriteGate {
         /** Whether to go on. If not, nothing is written, and the write's callback is not called. */
         boolean admits(Mutation mutation);
+
+        /** A single write that was admitted has failed, and no reader sees it. Called in the same step. */
+        default void onNotStored(Mutation mutation) {}
     }
 
     /** What the replicas of a range have in common. Safe for any thread. */

@@ -179,10 +179,26 @@ final class WritePath {
             if (refused != null) {
                 return refused;
             }
-            return gate == null || gate.admits(mutation) ? applyWatched(map, frame, mutation) : Applied.NOT_ADMITTED;
+            return gate == null ? applyWatched(map, frame, mutation) : applyIf(gate, map, frame, mutation);
         } finally {
             appendLock.unlock();
             flushIfDue();
+        }
+    }
+
+    private Applied applyIf(WriteGate gate, MapStore map, LogFrame frame, Mutation mutation) {
+        if (!gate.admits(mutation)) {
+            return Applied.NOT_ADMITTED;
+        }
+        boolean isStored = false;
+        try {
+            Applied applied = applyWatched(map, frame, mutation);
+            isStored = applied.result() == Result.STORED;
+            return applied;
+        } finally {
+            if (!isStored) {
+                gate.onNotStored(mutation);
+            }
         }
     }
 
@@ -347,7 +363,6 @@ final class WritePath {
 
     /** Has all memory before anything changes, so that an error leaves nothing of the write, or all of it. */
     private Applied apply(MapStore map, LogFrame frame, Mutation mutation) {
-
         map.prepare(mutation.key(), mutation.cell());
         noteStamp(mutation);
         Applied failed = append(frame, sizeBytes(mutation));

@@ -17,6 +17,7 @@ import io.kvmesh.model.Key;
 import io.kvmesh.model.KeyOfMap;
 import io.kvmesh.model.KeySpan;
 import io.kvmesh.model.MapDescriptor;
+import io.kvmesh.model.MapId;
 import io.kvmesh.model.Mutation;
 import io.kvmesh.model.NodeId;
 import io.kvmesh.model.RingEpoch;
@@ -171,6 +172,26 @@ class ReplicaTest {
     private static Mutation clearing(Version until) {
         Key key = Clearings.key(MAP.id(), KEY.partition());
         return new Mutation(Clearings.MAP.id(), key, Cell.of(Clearings.value(until), until));
+    }
+
+    @Test
+    void aPromiseDoesNotNameAProposalThatCouldNotBeStored() {
+        Version ballot = at(BEGIN + 1);
+        promise(ballot);
+        engine.watchWrites(new StorageEngine.WriteWatch() {
+            @Override
+            public void beforeWrite(MapId map, Key key) {
+                throw new OverloadedException("no memory");
+            }
+        });
+        Request.Accept proposal = new Request.Accept(
+                Request.Kind.PROPOSAL,
+                Cell.of(new byte[] {1}, ballot),
+                new AppliedTable(ballot, Version.NONE, List.of(ballot)));
+
+        assertThatThrownBy(() -> send(new KeyOfMap(MAP.id(), KEY), proposal)).hasMessage("no memory");
+
+        assertThat(promise(at(BEGIN + 3))).isEqualTo(new Reply.Promise(null, AppliedTable.lost(ballot)));
     }
 
     /** A transport thread may be the one that writes, and must never wait for a sync. */
