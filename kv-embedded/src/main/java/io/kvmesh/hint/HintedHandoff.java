@@ -248,6 +248,19 @@ public final class HintedHandoff {
                 : Optional.of("it has left the ring, and still has " + count + " hints to hand on to a member of it");
     }
 
+    /** Whether writes of {@link #keepOnlyCopy} may be waiting here, also from before a restart. */
+    public boolean mayHaveOnlyCopies() {
+        HintBook current = book;
+        if (current == null) {
+            return isOn()
+                    && !isDataless()
+                    && problem == null
+                    && engine.siblings().hasMap();
+        }
+        HintStore.Kept kept = current.kept().get(Hint.ALL_REPLICAS);
+        return kept != null && kept.count() > 0;
+    }
+
     /** Whether {@link #keepOnlyCopy} can succeed. */
     public boolean keepsOnlyCopies() {
         return isOn() && !hasLeft();

@@ -97,7 +97,9 @@ final class RingAdmin {
                 && node.equals(current.self())
                 && ring != null
                 && ring.phase() != RingState.Phase.FORMING
-                && (!mesh.isNothingLeft() || mesh.handoff().handingOn().isPresent());
+                && (!mesh.isNothingLeft()
+                        || mesh.handoff().handingOn().isPresent()
+                        || mesh.handoff().mayHaveOnlyCopies());
     }
 
     private MemberStanding standing(ClusterView current, NodeId node) {

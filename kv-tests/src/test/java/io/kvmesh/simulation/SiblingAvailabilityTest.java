@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.kvmesh.KvStore;
+import io.kvmesh.api.Admin;
 import io.kvmesh.api.ConsistencyLevel;
 import io.kvmesh.api.Context;
 import io.kvmesh.api.CounterMap;
@@ -12,6 +13,9 @@ import io.kvmesh.api.FieldMap;
 import io.kvmesh.api.KeyInfo;
 import io.kvmesh.api.KvConfig;
 import io.kvmesh.api.MapSpec;
+import io.kvmesh.api.MemberInfo;
+import io.kvmesh.api.MemberStanding;
+import io.kvmesh.api.RingInfo.Phase;
 import io.kvmesh.api.SetMap;
 import io.kvmesh.api.SiblingMap;
 import io.kvmesh.api.Siblings;
@@ -265,6 +269,35 @@ class SiblingAvailabilityTest {
         assertThat(found.values()).containsExactly("detached", "after the restart");
         // Two actors of 32 bytes each.
         assertThat(found.context().toBytes()).hasSizeLessThan(3 * 32);
+    }
+
+    @Tag("slow")
+    @KvSim(members = 3, seeds = 1, settings = TwoCopies.class)
+    void aMemberThatRestartsOutsideTheRingIsLeavingWhileItHasTheOnlyCopyOfAWrite(SimCluster cluster) {
+        SiblingMap<String, String> carts = carts(cluster, 0);
+        String key = keyOfOthers(cluster, "carts");
+        Admin admin = store(cluster, 0).admin();
+        cluster.network().use(LinkSettings.RELIABLE.withDelay(Duration.ofMillis(20), Duration.ofMillis(20)));
+        admin.leave();
+        cluster.runUntil("the ring is switched", () -> admin.ring().phase() == Phase.SWITCHED, Duration.ofMinutes(1));
+        cluster.network().isolate(0);
+        carts.put(key, "detached", Context.NONE);
+        cluster.network().heal();
+        cluster.runUntil("the change is over", () -> admin.ring().phase() == Phase.STEADY, Duration.ofMinutes(1));
+
+        cluster.network().isolate(0);
+        cluster.member(0).kill();
+        cluster.member(0).start();
+        cluster.runFor(Duration.ofSeconds(1));
+
+        assertThat(store(cluster, 0).admin().hints().targets()).isNotEmpty();
+        assertThat(store(cluster, 0).admin().members())
+                .filteredOn(MemberInfo::local)
+                .extracting(MemberInfo::standing)
+                .containsExactly(MemberStanding.LEAVING);
+        heal(cluster);
+        cluster.runFor(Duration.ofSeconds(10));
+        assertThat(carts(cluster, 1).get(key).values()).containsExactly("detached");
     }
 
     @Tag("slow")
