@@ -6,6 +6,7 @@ import io.kvmesh.runtime.RandomSource;
 import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.SimMember;
 import io.kvmesh.testkit.SimTieBreaker;
+import io.kvmesh.testkit.history.EveryCallEnds;
 import io.kvmesh.testkit.history.Judgement;
 import io.kvmesh.testkit.history.NothingFailsInside;
 import io.kvmesh.testkit.history.Violation;
@@ -129,6 +130,7 @@ final class EphemeralRun {
         }
         pods.await("the applications have made their calls", () -> load.callCount() >= CALLS_MIN);
         load.stop();
+        add(new EveryCallEnds().name(), load.judgeEnds(SERVICE_LIMIT));
         close(pods.open());
         add(PodLoad.TOKENS_CHECKER, load.judgeTokens(CLOCK_SPREAD));
         List<String> failures = new ArrayList<>(errorLog.takeErrors());

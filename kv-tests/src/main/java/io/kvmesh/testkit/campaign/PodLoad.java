@@ -10,6 +10,7 @@ import io.kvmesh.api.StoreClosedException;
 import io.kvmesh.testkit.SimCluster;
 import io.kvmesh.testkit.SimMember;
 import io.kvmesh.testkit.SimThread;
+import io.kvmesh.testkit.history.EveryCallEnds;
 import io.kvmesh.testkit.history.Judgement;
 import io.kvmesh.testkit.history.Violation;
 import java.time.Duration;
@@ -36,6 +37,7 @@ final class PodLoad {
 
     private final SimCluster cluster;
     private final Duration pause;
+    private final List<SimThread> applications = new ArrayList<>();
     private final List<Write> writes = new ArrayList<>();
     private final List<Grant> grants = new ArrayList<>();
     private final List<String> failures = new ArrayList<>();
@@ -71,7 +73,7 @@ final class PodLoad {
 
     void runIn(SimMember pod) {
         KvStore store = pod.store();
-        pod.run("application", () -> {
+        applications.add(pod.run("application", () -> {
             try {
                 for (int call = 0; !isStopped; call++) {
                     call(store, call);
@@ -80,7 +82,7 @@ final class PodLoad {
             } catch (StoreClosedException e) {
                 cluster.loop().note("the application of m" + pod.index() + " ends: " + e.getMessage());
             }
-        });
+        }));
     }
 
     private void call(KvStore store, int number) {
@@ -131,6 +133,19 @@ final class PodLoad {
     /** Each application ends after its present call. */
     void stop() {
         isStopped = true;
+    }
+
+    /** Waits for the calls that were under way at {@link #stop}. */
+    Judgement judgeEnds(Duration limit) {
+        cluster.loop().runUntil(() -> applications.stream().allMatch(SimThread::isEnded), limit);
+        return Judgement.ofRun(applications.stream()
+                .filter(application -> !application.isEnded())
+                .map(application -> new Violation(
+                        new EveryCallEnds().name(),
+                        "a call of " + application + " did not end within " + limit,
+                        cluster.loop().nowNanos(),
+                        List.of()))
+                .toList());
     }
 
     int callCount() {

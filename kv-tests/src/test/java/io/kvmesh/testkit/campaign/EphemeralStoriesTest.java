@@ -110,6 +110,21 @@ class EphemeralStoriesTest {
     }
 
     @Test
+    void theCheckerNamesAnApplicationThatDoesNotEnd() {
+        start(2);
+        pods.open().forEach(load::runIn);
+        pass(1);
+        pod(1).pause();
+        load.stop();
+        assertThat(load.judgeEnds(PROMISED).violations())
+                .singleElement()
+                .asString()
+                .contains("of member 1 did not end within");
+        pod(1).resume();
+        assertThat(load.judgeEnds(PROMISED).violations()).isEmpty();
+    }
+
+    @Test
     void podsThatStartTogetherFoundOneRingOfAll() {
         create(0, 1, 2, 3);
         pods.awaitOpen();

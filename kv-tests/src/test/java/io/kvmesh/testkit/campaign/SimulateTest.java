@@ -53,6 +53,7 @@ class SimulateTest {
             for (Scenario scenario : Scenario.all()) {
                 SeedResult result = SeedRun.run(scenario, 1, null, errorLog);
                 assertThat(result.operations()).as(scenario.name()).isGreaterThan(scenario.races() ? 10 : 100);
+                assertThat(result.judgements()).as(scenario.name()).containsKeys("EveryCallEnds", "NothingFailsInside");
                 assertThat(result.virtualNanos())
                         .as(scenario.name())
                         .isGreaterThan(
